@@ -6,3 +6,7 @@
 
 on(event(_, _, echo(Term))) :- reply(Term).
 on(event(_, _, deny(Why))) :- refuse(Why).
+
+% More facts than one answer of the node has.
+:- replicated(row/1).
+fill :- ( row(_) -> true ; forall(between(1, 10050, N), assertz(row(N))) ).

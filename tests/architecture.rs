@@ -83,7 +83,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod-erasure",
         "runtime/capabilities/erasure",
-        "api capability cli core history net programs space store supervisor term",
+        "agenda agent-core api capability cli core engines history net programs space store supervisor term",
     ),
     (
         "synod-files",

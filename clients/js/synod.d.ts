@@ -76,7 +76,6 @@ export type Missed = {
 export type Committed = {
     outcome: 'committed';
     index: number;
-    warning?: string;
     reply?: Reply;
 };
 export type Wait = {
@@ -178,6 +177,8 @@ export type Request = {
     body?: object;
     /** In place of `body`: the inputs of a typed export, as text. */
     json?: string;
+    /** Whether large integers in the answer become `BigInt`. */
+    isExact?: boolean;
     /** Its `Idempotency-Key`. */
     key?: string;
     /** For how many seconds the node is to wait for a result. */
@@ -282,7 +283,7 @@ export declare class Synod {
     /** Follows the answers of a typed export that only reads, as `live` does those of a goal. */
     liveRpc<T = any>(agent: string, name: string, inputs?: object, options?: Stoppable): AsyncGenerator<LiveChange<T>, void, void>;
     /**
-     * Reads facts, without an agent.
+     * Reads all facts that match, or the first `limit`, without an agent.
      *
      * @param {string} pattern
      * @param {FactsOptions} [options]

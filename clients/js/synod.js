@@ -5,6 +5,7 @@
  */
 
 import { handled } from './synod/errors.js';
+import { readFacts } from './synod/facts.js';
 import { followAnswers, followGoal, solve } from './synod/goals.js';
 import { Http } from './synod/http.js';
 import { LogReader } from './synod/log.js';
@@ -78,7 +79,8 @@ export class Synod {
 
   /** @type {Declared['facts']} */
   facts(pattern, { signal, ...rest } = {}) {
-    return this.#http.forCall().read(post('/v1/facts', { pattern, ...rest }), signal).then((facts) => withWarnings(facts, this.#warn));
+    return this.#http.tasks.within(signal, async (signal) =>
+      withWarnings(await readFacts(this.#http.forCall(), { pattern, ...rest }, signal, this.#warn), this.#warn));
   }
 
   /** @type {Declared['broadcast']} */
@@ -86,7 +88,6 @@ export class Synod {
     const request = post('/v1/broadcast', { term, ...rest, wait: wait ? { ...(wait === true ? {} : wait) } : undefined });
     const result = await this.#http.tasks.within(signal, (signal) =>
       this.#writers.inTurn(signal, (writer) => writer.write(request, once, async () => rest.space, signal)));
-    withWarnings(result, this.#warn);
     return wait ? handled(result) : result;
   }
 

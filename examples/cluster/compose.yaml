@@ -1,5 +1,7 @@
 # Three nodes that share the space `bank`, a page that is an agent of it, and a signaller by which its tabs meet:
 #
+#   docker compose -f examples/cluster/compose.yaml up --detach
+#   docker compose -f examples/cluster/compose.yaml exec alpha synod space create bank    # only the first time
 #   docker compose -f examples/cluster/compose.yaml up --wait
 #   docker compose -f examples/cluster/compose.yaml exec beta synod space members
 #   TOKEN=$(docker compose -f examples/cluster/compose.yaml exec alpha synod web token --role write)

@@ -3,6 +3,7 @@
 #   openssl rand -hex 32 | kubectl create secret generic bank --from-file=cluster=/dev/stdin
 #   kubectl create configmap bank --from-file=examples/bank.pl
 #   kubectl apply -f examples/cluster/statefulset.yaml
+#   kubectl exec bank-0 -- synod space create bank    # once, when the three pods run
 #   kubectl exec bank-0 -- synod space members
 #
 # Clients use http://bank-api:7600. docs/operating/deploy.md says what happens when pods or volumes are lost.

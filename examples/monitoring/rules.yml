@@ -15,10 +15,10 @@ groups:
     rules:
       - alert: SynodAgentSkipsEvents
         expr: increase(synod_agent_skipped_total[10m]) > 0
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.agent }} has passed over {{ $value | printf \"%.0f\" }} events that it failed to handle"
-          description: "See synod agent logs {{ $labels.agent }}. With :- agent(letters(errors)) such events are kept."
+          summary: "{{ $labels.agent }} has refused {{ $value | printf \"%.0f\" }} events that would have broken an invariant"
+          description: "Their senders had asked for the result. See synod agent logs {{ $labels.agent }}."
 
       - alert: SynodAgentMissesEvents
         expr: synod_agent_missed_commands_total > 0

@@ -13,7 +13,7 @@
 | false, true, null | `@false`, `@true`, `@null` |
 | other simple values | `simple(N)` |
 
-Agents do not need this library to exchange terms: Synod encodes those itself, and preserves every Prolog term.
+Agents do not need this library to exchange terms: Synod encodes those itself.
 */
 
 :- module(cbor, [

@@ -8,7 +8,7 @@ earlier one has stored. Storing it again is an error. The check is narrow, since
 - The first fact with that value has it in the same argument as a fact that is there already.
 
 Each engine adds a file that calls note_count/4 and defines put_counts/1 and get_counts/1. Counts are a list of
-`count(Kind, Key, Ids)`, where Kind is `gensym`, `flag` or `global`, and Ids is `own`, `checked` or the range `From-To`.
+`goal` or `handler`, and of `count(Kind, Key, Ids)`, where Kind is `gensym`, `flag` or `global`, and Ids is `own`, `checked` or the range `From-To`.
 */
 
 :- module(synod_counters, []).
@@ -105,16 +105,16 @@ shares_variable(Term, Other) :-
     Var == Same,
     !.
 
-%%%% A running goal. In the engine of handlers there are no counts.
+%%%% A running goal or handler.
 
-begin_goal :-
-    ( synod_program:counter(_, _) -> put_counts([]) ; true ).
+begin_run(Kind) :-
+    ( synod_program:counter(_, _) -> put_counts([Kind]) ; true ).
 
 %% note_count(+Kind, +Key, +Old, +New) is det.
 %
 % The counter changes from Old to New. Old is `none` if New does not follow from it.
 note_count(Kind, Key, Old, New) :-
-    (   get_counts(Counts), \+ \+ gives_ids(Kind, Key) ->
+    (   get_counts(Counts), \+ \+ gives_ids(Kind, Key, Counts) ->
         (   append(Before, [count(Kind, Key, Ids0)|After], Counts) -> append(Before, After, Others)
         ;   Ids0 = checked, Others = Counts
         ),
@@ -126,10 +126,13 @@ note_count(Kind, Key, Old, New) :-
     ;   true
     ).
 
-% A clause that takes the key as an argument may mean any counter but those that are known as tallies.
-gives_ids(Kind, Key) :-
+% A clause that takes the key as an argument may mean any counter but those that are known as tallies. Those of handlers
+% go on from one event to the next, so the numbers of different keys meet.
+gives_ids(Kind, Key, Counts) :-
     synod_program:counter(Kind, Noted),
-    ( Noted == Key -> true ; Noted = Key, \+ tally(Kind, Key) ).
+    (   Noted == Key -> true
+    ;   Noted = Key, \+ tally(Kind, Key), ( Kind == gensym ; member(goal, Counts) )
+    ).
 
 %% check_ids(+Fact) is det.
 %
@@ -163,8 +166,8 @@ id_number(Term, Kind, Key, Id) :-
     (   number(Term) -> integer(Term), Kind \== gensym, Id = Term
     ;   has_arguments(Term), functor(Term, _, 1) -> arg(1, Term, Inner), id_number(Inner, Kind, Key, Id)
     ;   catch(( atomic(Term) -> atom_chars(Term, Chars) ; atom_chars(Atom, Term), atom_chars(Atom, Chars) ), error(_, _), fail),
-        ( Kind == gensym -> atom_chars(Key, Prefix) ; true ),
         append(Prefix, [Digit|Digits], Chars),
+        ( Kind == gensym -> atom_chars(Key, Base), append(_, Base, Prefix) ; true ),
         \+ ( member(Char, [Digit|Digits]), \+ sub_atom('0123456789', _, 1, _, Char) ),
         number_chars(Id, [Digit|Digits])
     ).

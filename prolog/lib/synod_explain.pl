@@ -10,6 +10,7 @@ Each engine adds a file of the same name, which defines:
 - `definition(+Module, +Goal, -Home, -Kind)`: Goal is the program's, and `static`, `(dynamic)`, `tabled` or `opaque`;
 - `source_clause(+Home, +Head, -Body, -File, -Line)` and `meta_arguments(+Home, +Goal, -Kinds)`;
 - `shown_as(+Goal, -Written)` and `generated(+Module, +Goal, -Body)`, which hide what a library has expanded goals to;
+- `as_loaded(+Written, -Goal)`: what the machine runs for a goal of the text;
 - `is_stub(+Module, +Goal)`: Goal is imported from another agent;
 - `table_call(+Generation, +Home, +Goal)`: calls derive/2 with tabling;
 - `grammar_goal(+Body, ?S0, ?S, -Goal)`, `text(+Term, -Text)` and `without_constraints(+Term, -Copy)`;
@@ -80,7 +81,7 @@ work(Trigger, Goal) :-
     (   Trigger = '$past_call'(Call) -> Goal = Call
     ;   Trigger = '$step'(Rest) -> step_goal(Rest, Goal)
     ;   synod:is_workflow_trigger(Trigger) -> Goal = synod:'$workflow'(Trigger)
-    ;   Goal = on(Trigger)
+    ;   Goal = on(Trigger), set_handled_trigger(Trigger)
     ).
 
 % The step of a workflow has gone wrong before its next wait, so it can run as an ordinary goal. A frame stands for the rest of
@@ -240,7 +241,8 @@ remote(Goal, M, P0, P) :-
     noting_errors(Call, Goal = Copy),
     exit(Call, 0, Goal, [], P).
 
-native(Call, M, Goal) :-
+native(Call, M, Written) :-
+    as_loaded(Written, Goal),
     (   task(handler(overrun(Inferences))) -> limited(Inferences, M:Goal), noting_redo(Call)
     ;   noting_errors(Call, M:Goal), ( ( task(handler(trace)) ; task(handler(follow)) ) -> noting_redo(Call) ; true )
     ).
@@ -272,6 +274,8 @@ defined(tabled, Goal, M, P0, P) :-
 
 clauses(Call, M, Goal, P) :-
     source_clause(M, Goal, Body, File, Line),
+    \+ synod:is_undoing(Body),
+    ( Goal = on(Trigger) -> synod:clause_failed(Trigger) ; true ),
     host(step(enter(Call, File, Line)), P0),
     solve(Body, M, P0, P1),
     (   P1 == cut -> !, fail ; P = P1 ).

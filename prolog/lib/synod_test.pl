@@ -231,6 +231,15 @@ returning_to(Caller, Goal) :-
 handle_alone(Trigger, Failures, Ending) :-
     host_do(test_check),
     fresh_tables,
+    (   nonvar(Trigger), ( Trigger = event(_, _, Keyed) ; Trigger = activity(_, _), Keyed = Trigger ) ->
+        host_do(test_keyed(of(Keyed))),
+        ( catch(synod_test:run_trigger(Trigger, Failures, Ending), Ball, true) -> Result = true ; Result = false ),
+        host_do(test_keyed([])),
+        ( var(Ball) -> Result == true ; throw(Ball) )
+    ;   run_trigger(Trigger, Failures, Ending)
+    ).
+
+run_trigger(Trigger, Failures, Ending) :-
     (   nonvar(Trigger), synod:is_workflow_trigger(Trigger) -> step_workflow(Trigger, Failures), Ending = done
     ;   run_handler(Trigger, Failures, Ending)
     ).
@@ -238,9 +247,11 @@ handle_alone(Trigger, Failures, Ending) :-
 run_handler(Trigger, Failures, Ending) :-
     handler_goal(Trigger, Goal),
     preview(Goal),
+    set_handled_trigger(Trigger),
     (   catch(synod:transaction(Goal), Ball, Why = [threw(Ball), handling(Trigger)]) -> true
     ;   Why = [no_handler(Trigger)]
     ),
+    set_handled_trigger([]),
     fresh_tables,
     (   host(has_refused, true) -> Ending = declined
     ;   var(Why) -> Ending = done

@@ -34,6 +34,6 @@ pub use scryer::{SWI_HINT, prepared};
 pub use source::{decoded as decoded_source, text_of as source_text};
 pub use spawn::{Spawned, spawn};
 use synod_engine_api::terms;
-pub use synod_engine_api::terms::errors::stored_secret;
+pub use synod_engine_api::terms::errors::{stored_secret, why_too_many_answers};
 pub use synod_engine_api::{Death, activity, frame, invariant, mistakes, reading, trigger_term};
 pub use template::Template;

@@ -29,8 +29,8 @@ macro_rules! synod {
 macro_rules! workflow {
     ($($own:tt)*) => {
         text!(
-            "workflow": "module" "slots" "solve" "words" "choices" "frames" "branches" "waits" "joins" "stopping" "parking"
-                "tasks" "signals" "mail" "links" "runs" $($own)*
+            "workflow": "module" "slots" "solve" "words" "choices" "frames" "branches" "waits" "joins" "stopping" "losers"
+                "parking" "tasks" "signals" "mail" "links" "cycles" "runs" $($own)*
         )
     };
 }
@@ -125,6 +125,7 @@ pub const AT_BOOT: &[(&str, &str)] = &[
     module!("scryer/workarounds", "synod_numbers"),
     module!("scryer/workarounds", "synod_dynamic"),
     module!("scryer", "synod_numerals"),
+    module!("scryer", "synod_width"),
     module!("scryer/workarounds", "synod_repairs"),
     module!("scryer/workarounds", "synod_guards"),
     ("synod", SYNOD),
@@ -139,6 +140,7 @@ pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
     ("synod_workflow", workflow!(; "scryer": "rereading" "synod_workflow")),
     module!("scryer", "synod_http_open"),
     module!("scryer", "synod_listing"),
+    module!("scryer", "synod_shadows"),
     module!("scryer/workarounds", "synod_negation"),
     module!("scryer/workarounds", "synod_tabling"),
     module!("scryer/workarounds", "when"),

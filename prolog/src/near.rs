@@ -36,6 +36,15 @@ pub(crate) fn unshared(name: &str, arity: u32) -> String {
     )
 }
 
+/// The message for a predicate with clauses in two files of one module.
+pub(crate) fn defined_twice(indicator: &str, other: &str) -> String {
+    let other = other.rsplit('/').next().unwrap_or_default();
+    format!(
+        "{indicator} also has clauses in {other}, which these would replace: rename one of them, or add \
+         `:- multifile({indicator}).` to both files"
+    )
+}
+
 /// The message for a program with facts that counts with this predicate.
 pub(crate) fn repeats_names(indicator: &str) -> String {
     format!(

@@ -1,5 +1,6 @@
 % Calculator: a tokenizer and a recursive descent parser
 
+:- use_module(library(swi)).
 :- dynamic var/2.
 
 tokens([T|Ts]) --> blanks, token(T), !, tokens(Ts).

@@ -1,3 +1,5 @@
+:- use_module(library(swi)).
+
 /* Symbolic differentiation
    d(Expression, Variable, Derivative) */
 

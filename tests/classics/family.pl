@@ -1,5 +1,7 @@
 % family tree
 
+:- use_module(library(swi)).
+
 parent(margaret, john).
 parent(margaret, susan).
 parent(henry, john).

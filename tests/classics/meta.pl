@@ -1,5 +1,6 @@
 % Three meta-interpreters
 
+:- use_module(library(swi)).
 :- dynamic app/3, nrev/2, likes/2, friend/2, even/1, loop/1.
 
 app([], L, L).

@@ -1,5 +1,6 @@
 % Sieve, tabling, and some number loops
 
+:- use_module(library(swi)).
 :- table fib/2.
 :- table path/2.
 

@@ -1,5 +1,7 @@
 % Word count and other string processing
 
+:- use_module(library(swi)).
+
 text("It was the best of times, it was the worst of times,
 it was the age of wisdom -- it was the age of foolishness.").
 

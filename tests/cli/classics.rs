@@ -1,5 +1,5 @@
 //! Programs as somebody types them who has used SWI-Prolog for years. They print here what stock `swipl` has printed,
-//! which stands beside each of them.
+//! which stands beside each of them. Those that need its dialect, and not only its predicates, import `library(swi)`.
 
 use crate::support::{installed, skip};
 use crate::world::{Process, World};

@@ -21,6 +21,8 @@ fn nothing_is_sent_again_or_deployed_without_a_yes() {
         terminal.wait()
     };
     let run = ["run", "--detach", "--from=1", &world.program("shop.pl", PROGRAM)];
+    let script = world.run(run);
+    assert!(script.code == 2 && script.stderr.contains("add --yes"), "{script:?}");
     assert_eq!(answer(&run, "\n"), 2);
     assert!(node.agent_if_any("shop").is_null());
     assert_eq!(answer(&run, "y\n"), 0);
@@ -42,6 +44,9 @@ on(event(_, _, order(N))) :- assertz(done(N)).";
     let why = "because the new program has no facts of done/1";
     let safe = world.run(["rebuild", "accept", "shop", "--safe"]);
     assert!(safe.code == 2 && safe.stderr.contains(why), "{safe:?}");
+    let script = world.run(["rebuild", "accept", "shop"]);
+    assert!(script.code == 2 && script.stderr.contains(why), "{script:?}");
+    assert!(script.stderr.contains("add --yes"), "{script:?}");
     let answer = |keys| {
         let mut terminal = Terminal::start(world.command(["rebuild", "accept", "shop"]));
         terminal.until(why);

@@ -32,7 +32,11 @@ fn programs_write_terms_up_to_their_limits() {
     for (make, most, error) in [
         ("deep(N, X)", 4095, "resource_error(term_depth)"),
         ("X is 2^N-1", 8 * (64 << 10), "resource_error(term_size)"),
-        ("functor(X, f, N)", 255, "representation_error(max_arity)"),
+        (
+            "functor(X, f, N), X =.. [_|As], maplist(=(a), As)",
+            255,
+            "representation_error(max_arity)",
+        ),
         ("kib(1019, L), letters(N, A), X = [A|L]", 1031, "resource_error(term_size)"),
     ] {
         for write in ["assertz(p(X)), retract(p(Y)), X = Y", "broadcast(p(X))"] {

@@ -22,7 +22,7 @@ const EVENTS: [&str; 8] = [
     "deposit('Bob \"B.\"', -2.5)",
     "deposit('=HYPERLINK(\"http://x\")', 1)",
     "deposit('a,b;c\\nd', 123456789012345678901234567890)",
-    "note(\"+49 170\", [a, \"b\", 'B', 1.5e300, f(X, X)])",
+    "note(\"+49 170\", [a, \"b\", 'B', 1.5e300, f(x, x)])",
     "'=cmd'(1)",
     "\"only text\"",
     "@(a)",

@@ -97,7 +97,7 @@ fn ctrl_c_stops_the_goal_and_nothing_else() {
     repl.keys("X = ");
     repl.until("X = ");
     repl.keys("\x03");
-    repl.query("assertz(stock(begun, 1)), for_ever.", "\n");
+    repl.query("transaction(assertz(stock(begun, 1))), for_ever.", "\n");
     node.wait_query("shop", "stock(begun, 1)");
     assert!(is_running(repl.pid()));
     repl.keys("\x03");

@@ -148,7 +148,7 @@ fn lines_are_published_as_they_come_up_to_one_that_is_wrong() {
     let publish = |query: &str, body: &[u8]| {
         request(&world.data, "POST", &format!("/v1/publish/lines?{query}"), body)
     };
-    let (status, answer) = publish("topic=news&from=me", b"one.\n\n  two(X, X)\nthree");
+    let (status, answer) = publish("topic=news&from=me", b"one.\n\n  two(x, x)\nthree");
     assert_eq!((status, &answer), (200, &json!({"published": 3})));
     for term in ["one", "two(", "three"] {
         let message = String::from_utf8(received.chunk()).unwrap();

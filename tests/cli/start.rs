@@ -66,7 +66,7 @@ fn at_a_toplevel_of_its_own_what_goals_change_lasts() {
                  use_module(library(clpfd)).\nX #= 3 + 4.\n[more].\nnew(X).\nis_list([x,y]).\nX #= 1 + 1.\n\
                  listing(more/1).\ndynamic late/1.\nlate(_).\nX = `a`.\n";
     // This one is written for SWI-Prolog: it knows text from lists.
-    world.program("more.pl", "more(X) :- is_list(X), writeln(X).\n");
+    world.program("more.pl", ":- use_module(library(swi)).\nmore(X) :- is_list(X), writeln(X).\n");
     let input = world.program("typed", typed);
     let mut command = world.command(["repl", "old.pl"]);
     command.current_dir(world.path()).stdin(std::fs::File::open(input).unwrap());
@@ -74,8 +74,7 @@ fn at_a_toplevel_of_its_own_what_goals_change_lasts() {
     let answers = "true.\nX = a.\ntrue.\nX = b.\ntrue.\nX = 1.\n:- dynamic(seen/1).\nseen(b).\n\ntrue.\n\
                    once_seen(A) :-\n   seen(A).\n\ntrue.\ntrue.\nfalse.\ntrue.\nX = 7.\ntrue.\nX = 1.\ntrue.\n\
                    X = 2.\nmore(X) :-\n    is_list(X),\n    writeln(X).\n\ntrue.\ntrue.\nfalse.\nX = [97].\n";
-    assert_eq!((&*ran.stdout, ran.stderr.lines().count(), ran.code), (answers, 1, 1), "{ran:?}");
-    assert!(ran.stderr.contains("more.pl:1:12: note: the call of is_list/1 imports library(swi)"));
+    assert_eq!((&*ran.stdout, ran.stderr.lines().count(), ran.code), (answers, 0, 1), "{ran:?}");
 }
 
 #[test]

@@ -118,3 +118,29 @@ fn only_a_call_has_a_caller_and_its_secret_input_is_not_stored() {
         assert!(world.run_ok(["test", &program, "--engine", engine]).contains("5 passed"));
     }
 }
+
+#[test]
+fn a_handler_that_a_partition_would_run_has_no_timers() {
+    let world = World::on_loopback();
+    let program = world.program(
+        "meters.pl",
+        r":- use_module(library(synod)).
+        :- agent(partitions(2)).
+        partition_key(keyed(K), K).
+        partition_key(activity(job(K), _), K).
+        on(start) :- after(1, tick).
+        on(event(_, _, _)) :- after(1, tick).
+        on(activity(_, _)) :- subscribe(news).
+        test(event) :- event(keyed(1)).
+        test(result) :- trigger(activity(job(1), ok(1))).
+        test(main) :- catch(event(keyed(1)), _, true), start, event(other), trigger(activity(other, ok(1))).",
+    );
+    for engine in engines("a_handler_that_a_partition_would_run") {
+        let ran = world.run(["test", &program, "--engine", engine]);
+        for text in
+            ["a partition has no timers", "a partition has no watches", "1 passed, 2 failed"]
+        {
+            assert!(ran.stdout.contains(text), "{engine}: {ran:?}");
+        }
+    }
+}

@@ -1,9 +1,12 @@
-//! Blobs in programs, and how long they stay.
+//! Blobs in programs, their copies on members and in backups, and how long they stay.
 
 use super::{MIB, Peer, noise};
-use crate::world::wait_for;
+use crate::nodes::spaces::wait_voters;
+use crate::world::{RunOutput, World, wait_for};
 use serde_json::{Value, json};
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
 
 const PROGRAM: &str = "
 :- use_module(library(synod)).
@@ -44,7 +47,6 @@ fn a_fact_holds_the_hash_and_the_bytes_come_to_the_node_that_needs_them() {
 
     b.node.run_agent(&program(&b, SCANS), "reader", json!({}));
     b.node.wait_query("reader", "scan(Hash)");
-    assert_eq!(b.stored(), 0);
     assert_eq!(b.node.query("reader", "first_byte(B)"), [format!("B = {}", bytes[0])]);
     assert_eq!(b.stored(), bytes.len() as u64);
 
@@ -63,25 +65,125 @@ fn a_fact_holds_the_hash_and_the_bytes_come_to_the_node_that_needs_them() {
     assert_eq!(b.node.query("reader", "first_byte(B)"), [format!("B = {}", bytes[0])]);
 }
 
-#[test]
-fn the_manuals_keeper_fetches_what_was_made_before_it_and_what_it_could_not_get_at_first() {
-    let manual = include_str!("../../docs/guides/files.md");
-    let keeper = manual.split("```prolog").nth(2).unwrap().split("```").next().unwrap();
-    let (a, b) = (Peer::new("a"), Peer::new("b"));
-    a.found_with(&b);
-    let early = a.share("early", b"early", "--space team");
-    let late = blake3::hash(b"late").to_string();
-    let namer = ":- use_module(library(synod)).\n:- replicated(scan/2).
-        on(event(_, _, name(Hash))) :- assertz(scan(x, Hash)).";
-    a.node.run_agent(&a.world.program("namer.pl", namer), "namer", json!({}));
-    for hash in [&late, &early] {
-        a.node.broadcast(&format!("name({hash:?})"));
+const ARCHIVE: &str = "
+:- use_module(library(synod)).
+:- replicated(scan/2+subject(1)).
+store(Who, File) :- blob(File, Hash), assertz(scan(Who, Hash)).
+text(Who, Term) :- scan(Who, Hash), blob_file(Hash, File), open(File, read, In), read(In, Term), close(In).
+";
+
+impl Peer {
+    fn run_archive(&self) {
+        self.world.run_ok(["run", "--detach", &self.world.program("archive.pl", ARCHIVE)]);
     }
-    wait_for("the facts", || a.node.query("namer", "scan(_, H)").len() == 2);
-    b.node.run_agent(&b.world.program("keeper.pl", keeper), "keeper", json!({}));
-    wait_for("the early blob", || b.stored() == 5);
-    a.share("late", b"late", "--space team");
-    wait_for("the late blob", || b.stored() == 9);
+
+    /// A second voter would otherwise wait for a third.
+    fn promote(&self, b: &Self) {
+        wait_for("a promotion", || self.world.run(["space", "promote", "b"]).code == 0);
+        wait_voters("team", 2, [&self.node, &b.node]);
+    }
+
+    fn store(&self, who: &str, text: &str) -> RunOutput {
+        let file = self.world.program("scan.txt", text);
+        self.world.run(["transact", &format!("store({who}, {file:?})")])
+    }
+
+    /// The contents of its blobs.
+    fn blobs(&self) -> Vec<String> {
+        let paths = |folder: PathBuf| {
+            fs::read_dir(folder).into_iter().flatten().flatten().map(|it| it.path())
+        };
+        let files = paths(self.world.data.join("blobs")).flat_map(paths);
+        let mut texts = Vec::from_iter(files.flat_map(fs::read_to_string));
+        texts.sort();
+        texts
+    }
+}
+
+#[test]
+fn an_acknowledged_blob_is_on_most_voters_and_comes_to_members_that_join_or_return() {
+    let [a, b, c] = ["a", "b", "c"].map(Peer::new);
+    a.found_with(&b);
+    a.promote(&b);
+    a.run_archive();
+    assert_eq!(a.store("ann", "before").code, 0);
+    assert_eq!(b.blobs(), ["before"]);
+    b.ok("serve --disk 10B");
+    let refused = a.store("ann", "too much");
+    assert!(refused.code != 0 && refused.stderr.contains("b: 8 B more do not fit"), "{refused:?}");
+    b.ok("serve --disk 1MiB");
+
+    c.node.join(&a.node.ticket("team"));
+    assert_eq!(c.blobs(), ["before"], "and nothing that no fact names");
+    wait_voters("team", 3, [&a.node, &b.node, &c.node]);
+    c.node.kill();
+    assert_eq!(a.store("bob", "meanwhile").code, 0);
+    let shared = a.share("shared", b"shared", "--space team");
+    a.world.run_ok(["transact", &format!("assertz(scan(bob, {shared:?}))")]);
+    wait_for("a copy of the shared file", || b.blobs().len() == 3);
+    a.node.kill();
+    let c = Peer::start(c.world, &[]);
+    c.world.wait_ready();
+    assert_eq!(c.blobs(), ["before", "meanwhile", "shared"]);
+
+    c.world.run_ok(["forget", "bob"]);
+    wait_for("the removal", || b.blobs() == ["before"] && c.blobs() == ["before"]);
+}
+
+#[test]
+fn a_member_does_not_leave_with_the_only_copy() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    a.world.run_ok(["space", "create", "team"]);
+    a.run_archive();
+    assert_eq!(a.store("ann", "the only copy").code, 0);
+    b.ok("serve --disk 10B");
+    b.node.join(&a.node.ticket("team"));
+    a.promote(&b);
+    let ready = b.world.run(["status", "--ready"]);
+    assert!(ready.code != 0 && ready.stderr.contains("lacks 1 of the blobs"), "{ready:?}");
+    for ran in [a.world.run(["space", "leave", "team"]), b.world.run(["space", "remove", "a"])] {
+        assert!(ran.code != 0 && ran.stderr.contains("a may have the only copies"), "{ran:?}");
+    }
+    b.ok("serve --disk 1MiB");
+    a.world.run_ok(["space", "leave", "team"]);
+    assert_eq!(b.blobs(), ["the only copy"]);
+}
+
+#[test]
+fn a_backup_has_the_blobs_and_says_so_if_it_lacks_one() {
+    let a = Peer::new("a");
+    a.run_archive();
+    let folder = format!("{}/", a.path("backups").display());
+    assert_eq!(a.store("ann", &format!("first. %{}", "x".repeat(2 * MIB))).code, 0);
+    assert!(a.world.run_ok(["backup", &folder]).contains("blobs: 1"));
+    assert_eq!(a.store("bob", "forgotten.").code, 0);
+    a.share("unnamed", b"unnamed.", "--space local");
+    let shared = a.share("shared", b"shared.", "--space local");
+    a.world.run_ok(["transact", &format!("assertz(scan(cy, {shared:?}))")]);
+    a.world.run_ok(["forget", "bob"]);
+    assert!(a.world.run_ok(["backup", &folder]).contains("blobs: 2"));
+    assert!(a.path("backups/000002.synod").metadata().unwrap().len() < MIB as u64);
+    a.node.down();
+    assert!(a.world.run_ok(["backup", &folder]).contains("blobs: 2"));
+    a.world.run_ok(["backup", "verify", &folder]);
+
+    let world = World::on_loopback();
+    world.run_ok(["restore", &folder]);
+    let b = Peer::start(world, &[]);
+    assert_eq!(
+        b.node.wait_query("archive", "text(ann, A), text(cy, C)"),
+        ["A = first, C = shared"]
+    );
+    b.world.run_ok(["space", "create", "copy", "--from", &folder, "--space", "local"]);
+    assert_eq!(b.blobs().len(), 4);
+
+    for space in fs::read_dir(b.world.data.join("blobs")).unwrap() {
+        let blob = space.unwrap().path().join(&shared);
+        fs::set_permissions(&blob, PermissionsExt::from_mode(0o600)).unwrap();
+        fs::write(blob, "damage.").unwrap();
+    }
+    let ran = b.world.run(["backup", b.path("backup").to_str().unwrap()]);
+    assert!(ran.code != 0 && ran.stderr.contains(&format!("{shared} is left out")), "{ran:?}");
 }
 
 #[test]

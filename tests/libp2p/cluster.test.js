@@ -7,7 +7,8 @@ import { composeUp } from './compose.js';
 import { browser, PATIENCE, until } from './shared.js';
 
 test("the cluster example's page is an agent of the bank, and its tabs meet", async (t) => {
-  const exec = await composeUp(t, fileURLToPath(new URL('../../examples/cluster/compose.yaml', import.meta.url)));
+  const file = fileURLToPath(new URL('../../examples/cluster/compose.yaml', import.meta.url));
+  const exec = await composeUp(t, file, ['alpha', 'synod', 'space', 'create', 'bank']);
   const link = `http://127.0.0.1:7600/files/#${await exec('alpha', 'synod', 'web', 'token', '--role', 'write')}`;
   const one = await open(t, await browser(), link, { viewport: { width: 1000, height: 480 } });
   one.context().setDefaultTimeout(PATIENCE);

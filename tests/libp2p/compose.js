@@ -20,8 +20,12 @@ const require = createRequire(import.meta.url);
  *   depends_on?: object, healthcheck?: { test: string[] }, networks?: { cluster: { ipv4_address: string } } }} Service
  */
 
-/** Returns what runs a command as `docker compose exec` does, when all are healthy. @param {import('node:test').TestContext} t @param {string} file */
-export async function composeUp(t, file) {
+/**
+ * Returns what runs a command as `docker compose exec` does, when all are healthy.
+ * @param {import('node:test').TestContext} t @param {string} file
+ * @param {[string, ...string[]]} first A service, and a command that has to succeed there before.
+ */
+export async function composeUp(t, file, first) {
   /** @type {{ services: Record<string, Service> }} */
   const { services } = /** @type {typeof import('yaml')} */ (require('yaml')).parse(readFileSync(file, 'utf8'), { merge: true });
   const root = newFolder();
@@ -67,7 +71,11 @@ export async function composeUp(t, file) {
     t.after(() => (end(), process.off('exit', end), ended));
     await until(`${name} is healthy`, () => exec(name, ...healthcheck.test.slice(1)).then(() => true, () => false));
   }
-  await Promise.all(Object.keys(services).map(up));
+  const prepared = async () => {
+    await Promise.all(Object.keys(services[first[0]].depends_on ?? {}).map(up));
+    await until(first.join(' '), () => exec(...first).then(() => true, () => false));
+  };
+  await Promise.all([...Object.keys(services).map(up), prepared()]);
   return exec;
 }
 

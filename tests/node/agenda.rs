@@ -13,6 +13,7 @@ on(event(_, From, ring(What))) :- event_time(T), assertz(rang(What, From, T)).
 on(event(_, _, when_open(What))) :- open, event_time(T), assertz(rang(What, letter, T)).
 on(event(_, _, plan(When, Event))) :- schedule_event(When, Event).
 on(event(_, _, undone(Event))) :- \\+ transaction((schedule_event(after(0), Event), fail)).
+on(event(_, _, do(Key, enter, Options))) :- !, start_activity(Key, enter(_), Options).
 on(event(_, _, do(Key, Work, Options))) :- start_activity(Key, Work, Options).
 on(activity(Key, Result)) :- assertz(ended(Key, Result)).
 enter(N) :- ( open -> between(1, 3, N) ; throw(closed) ).
@@ -75,10 +76,10 @@ fn activities_are_retried_cancelled_and_seen_and_only_their_agent_gets_results()
     let other = ":- use_module(library(synod)). :- replicated(got/1). on(T) :- T \\= engine, assertz(got(T)).";
     node.run_kept(&world.program("other.pl", other), "other", json!({"max_time_ms": 60_000}));
     for key in ["waits", "dropped", "given_up"] {
-        node.broadcast(&format!("do({key}, enter(_), [retries(inf), backoff(0.05, 0.1)])"));
+        node.broadcast(&format!("do({key}, enter, [retries(inf), backoff(0.05, 0.1)])"));
     }
     node.broadcast("do(fails, fail, [])");
-    node.broadcast("do(throws, enter(_), [retries(1), backoff(0.01, 1)])");
+    node.broadcast("do(throws, enter, [retries(1), backoff(0.01, 1)])");
     node.broadcast("do(hangs, (repeat, fail), [retries(0), timeout(0.3)])");
     node.wait_query("planner", "findall(K, ended(K, _), [_, _, _])");
     wait_for("two attempts", || pending(&world, "waits")[0]["attempts"].as_u64() >= Some(2));
@@ -148,7 +149,7 @@ on(activity(all, ok(findall(_, _, All)))) :- length(All, N), assertz(length(N)).
             [""; 0].map(std::path::PathBuf::from)
         );
     }
-    world.run_ok(["forget", "erika"]);
+    world.run_ok(["forget", "erika", "--abandon"]);
     wait_for("their end", || world.run_ok(["pending"]).is_empty());
     assert!(!world.run_ok(["log", "show", "--all"]).contains("muster"));
 }
@@ -166,6 +167,9 @@ test(a_month) :-
 test(once_a_day_through_both_changes_of_the_clocks) :-
     event(plan(cron("30 2 * * *", "Europe/Berlin"), ring(a))), elapse(365*86400),
     findall(T, rang(a, _, T), Ts), expect(length(Ts, 365)).
+test(turns) :-
+    event(do(k, a, [])), event(do(k, b, [])), event(do(k, a, [retries(1)])), expect(findall(W, pending(activity(k, W)), [a, b])),
+    event(do(k, b, [replace(true)])), expect(findall(W, pending(activity(k, W)), [b])).
 test(timers) :- after(5, a), every(2, b), elapse(5), cancel(b), elapse(9), expect(findall(K, ended(K, _), [b, b, a])).
 test(results) :-
     event(do(k(1), halt, [])), expect(pending(activity(k(1), halt))),
@@ -173,11 +177,11 @@ test(results) :-
 "#;
     world.program("planner_test.pl", tests);
     let ran = world.run(["test", &program]);
-    assert!(ran.code == 0 && ran.stdout.contains("4 "), "{ran:?}");
+    assert!(ran.code == 0 && ran.stdout.contains("5 "), "{ran:?}");
 }
 
 #[test]
-fn nobody_poses_as_the_schedule_or_replaces_one_unnoticed() {
+fn nobody_poses_as_the_schedule_or_replaces_that_of_another_agent() {
     let world = World::new();
     let node = world.up_with("planner", PLANNER);
     let refused = node.ask("POST", "/v1/session", &json!({"label": "schedule"})).unwrap();
@@ -187,9 +191,8 @@ fn nobody_poses_as_the_schedule_or_replaces_one_unnoticed() {
     node.wait_query("planner", "started(_)");
     node.run_agent(&world.program("schedule.pl", namesake), "schedule", json!({}));
     assert_eq!(node.wait_query("planner", "rang(forged, From, _)"), ["From = 'agent:schedule'"]);
-    assert_eq!(pending(&world, "_")[0]["set_by"], "schedule");
-    for agent in ["planner", "schedule"] {
-        let text = "schedule has replaced the schedule of ring(hourly) that planner had set";
-        wait_for("the warning", || node.log(agent).concat().contains(text));
-    }
+    let authors = || Vec::from_iter(pending(&world, "_").iter().map(|it| it["set_by"].clone()));
+    assert_eq!(authors(), ["schedule", "planner"]);
+    world.run_ok(["transact", "--agent", "schedule", "cancel_event(ring(hourly))"]);
+    assert_eq!(authors(), ["planner"]);
 }

@@ -2,7 +2,7 @@
 
 use crate::disk::on_disk_of;
 use crate::group::{Group, Place, SPACE};
-use crate::support::with_mounts;
+use crate::support::{in_namespace, with_mounts};
 use crate::world::{Node, RunOutput, SYNOD, SetOnDrop, World, json_lines, wait_for};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -475,4 +475,51 @@ impl Drop for Stop {
             drop(World::of_folder(data).run(["down"]));
         }
     }
+}
+
+#[test]
+fn tunnels_are_restored_switched_off() {
+    in_namespace(
+        "backups::tunnels_are_restored_switched_off",
+        "ip route add default dev lo",
+        || {
+            let world = World::on_loopback();
+            let node = world.up(&[]);
+            world.run_ok(["space", "create", "bank"]);
+            let add = [
+                "tunnel",
+                "add",
+                "t",
+                "--group",
+                "239.0.0.2",
+                "--port",
+                "20005",
+                "--capture",
+                "lo",
+            ];
+            world.run_ok(add.into_iter().chain(["--order", "bank"]));
+            let file = world.path().join("backup");
+            world.run_ok(["backup", text(&file)]);
+            node.down();
+
+            let restored = restore(&file);
+            let node = restored.up(&[]);
+            restored.run_ok(["tunnel", "change", "t", "--port", "20006"]);
+            node.down();
+            let node = restored.up(&[]);
+            let tunnel = node.get("/v1/tunnels")[0].take();
+            assert_eq!(
+                (&tunnel["capture"], &tunnel["ports"]),
+                (&json!("none"), &json!(["20005", "20006"]))
+            );
+            assert!(restored.run_ok(["status"]).contains("synod tunnel change t --on"));
+            restored.run_ok(["tunnel", "change", "t", "--on"]);
+            node.down();
+            let tunnel = restored.up(&[]).get("/v1/tunnels")[0].take();
+            assert_eq!(
+                (&tunnel["capture"], &tunnel["order"]["space"]),
+                (&json!("lo"), &json!("bank"))
+            );
+        },
+    );
 }

@@ -47,10 +47,7 @@ fn events_of_a_burst_are_handled_whatever_those_beside_them_write() {
     let letter = node.letters("days").remove(0);
     assert_eq!(letter["event"], "deep(6000)");
     let reason = letter["reason"].as_str().unwrap();
-    assert!(
-        reason.contains("even in a batch of its own") && reason.contains("resource_error"),
-        "{reason}"
-    );
+    assert!(reason.contains("did not succeed: error(resource_error(term_depth)"), "{reason}");
     // It is a dead letter like any other.
     world.program("days.pl", &DAYS.replace("assertz(seen(T))", "T = f(_), assertz(seen(N))"));
     node.post("/v1/agents/days/reload", &Value::Null);

@@ -27,6 +27,7 @@ on(activity(first(I), _)) :- !,
     start_activity(step(I), ( call_out(fifth(I), []), broadcast(passed(I)) ), []).
 count :- ( retract(paid(count(N))) -> true ; N = 0 ), M is N + 1, assertz(paid(count(M))).
 call_and_count :- \+ paid(count(none)), http_request("http://PLACE/counted", _, []), count.
+drift :- count_facts(paid(_), N), http_request("http://PLACE/drift", _, [json(N)]), assertz(paid(drift)).
 mark :- assertz(paid(marked)).
 on(activity(again, _)) :- \+ paid(again), !, assertz(paid(again)), call_out(again, []).
 on(activity(guarded, _)) :- \+ open, !, throw(closed).
@@ -287,15 +288,31 @@ fn the_writes_of_a_goal_commit_with_its_result() {
         node.wait_query("shop", "ended(asks, _)");
         assert_eq!(node.query("shop", "paid(count(4))").len(), 1, "{engine}");
 
-        // As in 0.3.0, a goal can read after a write, unless it has to be one transaction.
-        for (key, options) in [("old", ""), ("whole", "commit(result), retries(0)")] {
+        // Only a goal that asks for it commits in parts.
+        for (key, options) in [("parts", "commit(each), retries(0)"), ("whole", "retries(0)")] {
             let work = format!(
-                "(assertz(paid({key})), remote(shop, true, []), linearizable(paid({key})))"
+                "(assertz(paid({key})), remote(shop, true, []), linearizable(paid({key})), fail)"
             );
             world.run_ok(["transact", &format!("start_activity({key}, {work}, [{options}])")]);
         }
-        node.wait_query("shop", "ended(old, _), ended(whole, error(permission_error(_, _, _), _))");
-        assert_eq!(node.query("shop", "findall(x, paid(old), [_]), \\+ paid(whole)").len(), 1);
+        node.wait_query("shop", "paid(parts), ended(whole, error(permission_error(_, _, _), _))");
+        assert!(node.query("shop", "paid(whole)").is_empty(), "{engine}");
+
+        // The conflict changes the request.
+        provider.hold(true);
+        world.run_ok(["transact", "start_activity(drift, drift, [retries(0)])"]);
+        wait_for("the call", || provider.calls("/drift").len() == 1);
+        world.run_ok(["transact", "mark"]);
+        provider.hold(false);
+        node.wait_query("shop", "ended(drift, error(permission_error(send, _, _), _))");
+        assert_eq!(provider.calls("/drift").len(), 1, "{engine}");
+
+        let mail = "start_activity(mail, assertz(paid(mail(I))), [])";
+        world.run_ok(["transact", &format!("forall(member(I, [1, 2, 1, 3]), {mail})")]);
+        node.wait_query(
+            "shop",
+            "count_facts(ended(mail, _), 3), findall(I, paid(mail(I)), [1, 2, 3])",
+        );
 
         let replayed = world.run(["replay", "--agent", &program, "--engine", engine]);
         assert_eq!(crate::world::differing_runs(&replayed.stdout), 0, "{replayed:?}");

@@ -86,7 +86,8 @@ fn a_start_in_the_past_warns_if_it_would_send() {
         node.broadcast("order(1)");
         for (name, event, warns) in [("a", "order", true), ("b", "refund", false)] {
             let file = shop(&format!("on(event(_, _, {event}(N))) :- once_outside(N, true)."));
-            let ran = world.run(["run", "--detach", "--from=beginning", "--agent", name, &file]);
+            let ran =
+                world.run(["run", "--detach", "--from=beginning", "--yes", "--agent", name, &file]);
             let warning = "1 past event as new, and its program calls once_outside/2";
             assert!(ran.code == 0 && ran.stderr.contains(warning) == warns, "{ran:?}");
         }

@@ -50,9 +50,8 @@ fn declared_schedules_follow_the_program() {
         let before = schedules(world);
         assert!(!said(world, &["deploy", &first]).contains("on(start)"));
         let warned = said(world, &["deploy", &at_start("schedule_event(every(5000), moved)")]);
-        for text in ["run on(start)", ":- schedule(every(5000), moved).", "kept stays scheduled"] {
-            assert!(warned.contains(text), "{warned}");
-        }
+        assert!(warned.contains("kept stays scheduled") && !warned.contains("moved"), "{warned}");
+        wait_for("the new on(start)", || schedules(world)["moved"][0] == "every(5000)");
 
         let kept = ":- schedule(every(3600), kept).";
         let declaring = format!(
@@ -171,7 +170,7 @@ fn pending_work_without_a_clause_is_named_and_becomes_letters() {
 }
 
 #[test]
-fn an_agent_pauses_before_it_drops_work_that_a_rollback_has_left() {
+fn an_agent_keeps_all_work_that_a_rollback_has_left() {
     let world = World::new();
     let node = world.up(&[]);
     let shop = |more: &str| {
@@ -184,17 +183,15 @@ on(event(_, _, start(N))) :- start_activity(charge(N), fetch(_), [retries(inf), 
     let handling = "on(activity(charge(N), ok(_))) :- assertz(done(N)).";
     said(&world, &["deploy", &shop("")]);
     said(&world, &["deploy", &shop(handling)]);
-    // The results of thirteen fit.
+    // The results have more than 4 MiB.
     for n in 1..=14 {
         world.run_ok(["broadcast", "--wait", &format!("start({n})")]);
     }
     said(&world, &["deploy", "rollback", "shop"]);
     world.run_ok(["transact", "assertz(open)"]);
-    let agent = node.wait_agent("shop", |it| it["state"] == "paused");
-    assert!(agent["why"].as_str().unwrap().contains("limit of dead letters"), "{agent}");
+    node.wait_agent("shop", |it| it["letters"] == 14);
 
     said(&world, &["deploy", &shop(handling)]);
-    node.wait_query("shop", "done(_)");
     world.run_ok(["agent", "letters", "shop", "--retry", "--all"]);
     assert_eq!(node.query("shop", "done(N)").len(), 14);
 }
@@ -255,8 +252,8 @@ fn a_dry_run_shows_the_plan_and_changes_nothing() {
             refusal(&shop(&format!("{old}\n:- invariant(none, paid(_)).")))
                 .contains("break the invariant")
         );
-        let twin = world.run_ok(["deploy", "--dry-run", "--agent", "shop_v2", &shop(&old)]);
-        assert!(twin.contains("shop also handles pay(_)"), "{twin}");
+        let twin = world.run(["deploy", "--dry-run", "--agent", "shop_v2", &shop(&old)]);
+        assert!(twin.code == 2 && twin.stdout.contains("shop has the same program"), "{twin:?}");
         assert!(world.run_ok(["deploy", "rollback", "shop", "1", "--dry-run"]).contains("already"));
         assert_eq!(state(), before);
     });

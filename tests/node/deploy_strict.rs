@@ -88,7 +88,7 @@ fn a_rebuild_is_as_strict_as_a_deployment() {
     for flags in [&[][..], &["--swap"], &["--swap", "--force"]] {
         let ran = run(&[&["rebuild", "todo", "open.pl"], flags].concat());
         assert!(ran.code == 2 && ran.stderr.contains("call all of its predicates"), "{ran:?}");
-        assert_ne!(run(&["rebuild", "accept", "todo"]).code, 0);
+        assert_ne!(run(&["rebuild", "accept", "todo", "--yes"]).code, 0);
     }
     let ran = run(&["rebuild", "back", "todo"]);
     assert_eq!(ran.code, 0, "the refusals have cost the way back: {ran:?}");

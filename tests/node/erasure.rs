@@ -80,7 +80,7 @@ fn a_subject_is_known_until_it_is_forgotten_and_stands_in_no_file() {
     };
     replayed(true);
 
-    let told = world.run(["forget", "person(erika)"]);
+    let told = world.run(["forget", "person(erika)", "--abandon"]);
     assert!(told.code == 0 && !told.stderr.contains("clear text"), "{told:?}");
     let told = told.stdout;
     assert!(told.starts_with("person(erika) is forgotten at index "), "{told}");
@@ -129,10 +129,10 @@ fn facts_that_are_there_are_sealed_when_a_program_says_that_they_name_subjects()
     // Its event is not sealed, so a rebuild handles it again.
     let again = world.program("again.pl", &text("person/2"));
     let swap = world.run(["rebuild", "registry", &again, "--swap"]);
-    assert!(swap.code == 2 && swap.stderr.contains("were forgotten: max. "), "{swap:?}");
+    assert!(swap.code == 2 && swap.stderr.contains("were forgotten: max."), "{swap:?}");
     assert_eq!(node.query("registry", "person(P, _)"), ["P = erika", "P = jan"]);
-    for verb in ["diff", "accept"] {
-        let told = world.run(["rebuild", verb, "registry"]);
+    for verb in [&["diff"][..], &["accept", "--yes"]] {
+        let told = world.run([&["rebuild"], verb, &["registry"]].concat());
         assert!(told.code == 0 && told.stderr.contains("them again: max\n"), "{told:?}");
     }
     world.run_ok(["forget", "max"]);
@@ -378,7 +378,7 @@ fn whoever_reads_the_recent_past_learns_nothing_of_a_forgotten_subject() {
     world.run_ok(["agent", "stop", "registry"]);
     node.broadcast("registered(jan, 'Jan', berlin)");
     for subject in ["erika", "jan"] {
-        world.run_ok(["forget", subject]);
+        world.run_ok(["forget", subject, "--abandon"]);
     }
     node.broadcast("registered(max, 'Max', berlin)");
     let program = world.program("registry.pl", REGISTRY);
@@ -389,7 +389,7 @@ fn whoever_reads_the_recent_past_learns_nothing_of_a_forgotten_subject() {
     // The rebuild does not count her among the citizens.
     let ran = world.run(["rebuild", "registry", &program, "--swap"]);
     assert!(ran.code == 2 && ran.stderr.contains("citizens/2 differ, perhaps"), "{ran:?}");
-    let ran = world.run(["rebuild", "accept", "registry"]);
+    let ran = world.run(["rebuild", "accept", "registry", "--yes"]);
     assert!(
         ran.code == 0 && ran.stderr.contains("skips encrypted events about subjects"),
         "{ran:?}"
@@ -474,7 +474,7 @@ fn a_write_that_waits_for_a_quorum_does_not_bring_a_forgotten_subject_back() {
     };
     // The first is that of `agent stop`.
     wait_for("the release of the agent", || releases() >= 2);
-    first.world.run_ok(["forget", "erika", "--space", SPACE]);
+    first.world.run_ok(["forget", "erika", "--abandon", "--space", SPACE]);
     first.node().broadcast("registered(max, c, bonn)");
     kill(holder.node().pid(), Signal::CONT);
     let people = || first.world.run(["facts", "person/3", "--space", SPACE]).stdout;
@@ -494,7 +494,7 @@ fn events_that_an_agent_has_taken_up_do_not_bring_a_forgotten_subject_back() {
     );
     world.run_ok(["broadcast", "--lines", &world.program("events.txt", &events)]);
     let go = run_until_waiting(&world, "local");
-    world.run_ok(["forget", "erika"]);
+    world.run_ok(["forget", "erika", "--abandon"]);
     std::fs::write(go, "").unwrap();
     node.wait_query("registry", "person(max, _, _)");
     assert_eq!(node.query("registry", "person(P, _, _)"), ["P = max"]);

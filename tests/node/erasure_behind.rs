@@ -54,7 +54,12 @@ fn the_others_in_a_batch_reach_an_agent_that_is_behind() {
         let mut node = world.up_with("registry", &program);
         world.run_ok(["agent", "stop", "registry"]);
         node.broadcast("import([registered(ann, a), registered(erika, e), registered(max, m)])");
-        let forgotten = world.run(["forget", "erika"]);
+        let refused = world.run(["forget", "erika"]);
+        assert!(
+            refused.code == 2 && refused.stderr.contains("has not handled 1 events"),
+            "{refused:?}"
+        );
+        let forgotten = world.run(["forget", "erika", "--abandon"]);
         assert!(forgotten.stderr.contains("registry has not handled"), "{forgotten:?}");
         if is_restarted {
             node.down();
@@ -195,23 +200,67 @@ fn sealing_is_no_write_that_an_exchange_undoes_and_a_transaction_is_one() {
     let back = world.run(["rebuild", "back", "seats"]);
     assert!(back.code == 2 && back.stderr.contains("on free/1 did not fit"), "{back:?}");
     assert_eq!(node.query("seats", "free(S)"), ["S = s(2)"]);
-    world.run_ok(["rebuild", "accept", "seats"]);
+    world.run_ok(["rebuild", "accept", "seats", "--yes"]);
     assert_eq!(node.query("seats", "free(S)"), ["S = 1"]);
     node.down();
 }
 
 #[test]
-fn a_letter_whose_reason_has_the_subject_is_named() {
+fn the_letter_of_an_event_without_a_subject_has_no_values_of_one() {
     let world = World::new();
-    let ship = ":- agent(letters(errors)).\non(event(_, _, ship(_))) :- person(P, N), throw(no_address(P, N)).";
+    let ship = "on(event(_, _, ship(_))) :- person(P, N), throw(no_address(P, N)).";
     let node = world.up_with("registry", &format!("{REGISTRY}{ship}"));
     node.broadcast("registered(erika, mustermann)");
-    let index = node.broadcast("ship(1)");
+    node.broadcast("ship(1)");
     node.wait_agent("registry", |agent| agent["letters"] == 1);
-    let ran = world.run(["forget", "erika"]);
-    assert!(
-        format!("{}{}", ran.stdout, ran.stderr).contains(&format!("--drop {index}.0")),
-        "{ran:?}"
-    );
+    let log = world.run_ok(["log", "show", "--json"]);
+    assert!(log.contains("no_address …") && !log.contains("no_address(erika"), "{log}");
     node.down();
+}
+
+#[test]
+fn a_subject_is_not_forgotten_while_it_owes_something() {
+    let hotel = ":- use_module(library(synod)).
+:- replicated([balance/2+subject(1), taken/1]).
+:- agent(events([stay/1+subject(1), gift/2+subject(1)])).
+:- workflow(hold/1).
+hold(Room) :- assertz(taken(Room)), compensate(retractall(taken(Room))), await_signal(paid, []).
+on(event(_, _, gift(_, broken))) :- throw(no).
+on(activity(_, _)).";
+    let world = World::new();
+    let node = world.up_with("hotel", hotel);
+    let transact = |goal: &str| world.run_ok(["transact", goal]);
+    transact("assertz(balance(bob, 0)), start_workflow(stay(annabel), hold(7))");
+    for (start, end, named) in [
+        (
+            "schedule_event(after(3600), gift(annabel, carl))",
+            "cancel_event(gift(annabel, carl))",
+            "is scheduled",
+        ),
+        (
+            "schedule_event(every(3600), gift(annabel, bob))",
+            "cancel_event(gift(annabel, bob))",
+            "is scheduled",
+        ),
+        (
+            "start_workflow(x-stay(annabel), hold(bob))",
+            "cancel_workflow(x-stay(annabel))",
+            "another subject",
+        ),
+    ] {
+        transact(start);
+        let refused = world.run(["forget", "annabel"]);
+        assert!(refused.code == 2 && refused.stderr.contains(named), "{refused:?}");
+        transact(end);
+    }
+    node.wait_query("hotel", "workflow_status(x-_, error(cancelled)), taken(7)");
+    node.broadcast("gift(annabel, broken)");
+    node.wait_agent("hotel", |agent| agent["letters"] == 1);
+    let refused = world.run(["forget", "annabel"]);
+    assert!(refused.code == 2 && refused.stderr.contains("dead letter"), "{refused:?}");
+    world.run_ok(["agent", "letters", "hotel", "--drop", "--all"]);
+    assert_eq!(node.post("/v1/forget", &json!({"subject": "annabel"}))["workflows"], 1);
+    assert_eq!(world.run(["facts", "taken/1"]).stdout, "");
+    let log = world.run_ok(["log", "show", "--all"]);
+    assert!(!log.contains("annabel"), "{log}");
 }

@@ -66,12 +66,12 @@ fn exports_without_their_neck_are_warned_of() {
 }
 
 #[test]
-fn a_reload_that_opens_all_predicates_says_so() {
+fn a_reload_that_opens_all_predicates_is_refused() {
     let world = World::new();
     let head = ":- use_module(library(synod)).\n";
     let node = world.up_with("p", &format!("{head}:- exported([p/1]).\np(1).\n"));
     world.program("p.pl", &format!("{head}p(1).\n"));
     let ran = world.run(["agent", "reload", "p"]);
-    assert!(ran.code == 0 && ran.stderr.contains("no longer has exported/1"), "{ran:?}");
+    assert!(ran.code == 2 && ran.stderr.contains("no longer has exported/1"), "{ran:?}");
     node.down();
 }

@@ -23,7 +23,7 @@ lend(Isbn, Who, Days) :-
     assertz(loan(Isbn, Who, Due)).
 
 depth(D) :- walk(0, D).
-walk(N, D) :- N1 is N + 1, walk(N1, D1), D is D1 + 1.
+walk(N, D) :- walk(N, D1), D is D1 + N.
 
 count(Name) :- ( retract(counter(Name, N)) -> true ; N = 0 ), M is N + 1, assertz(counter(Name, M)).
 fill(0) :- !.
@@ -39,7 +39,7 @@ chase(Isbn) :-
 
 on(event(_, _, see(A, B))) :- assertz(seen(A, B)).
 on(event(_, _, bump)) :- count(all).
-on(event(_, _, yearly)) :- count(years).
+on(event(_, schedule, yearly)) :- count(years).
 on(datagram(term(temp(Room, C)), _)) :- assertz(seen(C, Room)).
 is_empty(Shelf) :- \+ book(_, _, Shelf).
 :- exported(is_empty(+shelf:atom)).
@@ -98,6 +98,8 @@ fn a_node_names_the_lines_of_goals_and_steps() {
         let node = world.up(&[]);
         let program = world.program("desk.pl", DESK);
         world.run_ok(["run", "--detach", &program, "--engine", engine, "--max-time", "3s"]);
+        // The first goal waits for an engine, which would count as its time.
+        world.run_ok(["transact", "true"]);
         world.run_ok(["transact", "fill(3)"]);
         let place = ["--> desk.pl:15:5", "assertz(loan(Isbn, Who, Due))", "from borrow/2"];
         assert_has(&said(&world, &["transact", "borrow(1, ann)"]), &place);

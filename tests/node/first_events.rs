@@ -127,6 +127,7 @@ fn replicas_that_start_together_handle_the_first_event_of_their_cluster() {
     };
     let _runs = places.each_ref().map(start);
     let world = &places[0].world;
+    world.form_cluster(SPACE);
     wait_for("the cluster", || world.run(["broadcast", "--space", SPACE, "hello(1)"]).code == 0);
     assert_eq!(world.run_ok(["broadcast", "--wait", "hello(2)"]), "seen(2)\n");
     assert_eq!(world.run_ok(["facts", "seen(N)"]), "seen(1).\nseen(2).\n");

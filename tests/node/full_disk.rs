@@ -140,7 +140,7 @@ fn a_voter_that_waits_for_room_counts_as_away() {
         let shown = alpha.world.run(["space", "members"]);
         assert!(shown.stderr.contains("stuck is connected but does not answer"), "{shown:?}");
         let removed = alpha.world.run(["space", "remove", "beta"]);
-        assert!(removed.stderr.contains("nothing can be written without stuck"), "{removed:?}");
+        assert!(removed.stderr.contains("nothing could be written without stuck"), "{removed:?}");
     });
 }
 

@@ -1,7 +1,7 @@
 //! `new_id/1` on several nodes.
 
 use crate::group::Group;
-use crate::world::Node;
+use crate::world::{Node, wait_for};
 use serde_json::json;
 
 /// Because of `own/1`, its goals run in forks.
@@ -39,6 +39,22 @@ fn no_id_comes_twice_from_any_node_partition_or_fork_or_after_a_crash() {
     node.wait_query("a", "distinct(3333)");
     take_ids(node);
     node.wait_query("a", "distinct(4444), count_facts(got(_), 4444)");
+
+    let world = &group.places[0].world;
+    let high = "got(Id), Id > 1000000000";
+    assert!(node.query("a", high).is_empty(), "the ids of a member that has joined are small");
+    // Each node has the rest of a block, which these may be in.
+    let old: String = (10..=24).map(|n| format!("old({}).\n", 1 << n)).collect();
+    world.run_ok(["import", &world.program("old.pl", &old)]);
+    for place in group.running() {
+        wait_for("the import", || place.world.run(["facts", "old/1"]).stdout == old);
+        take_ids(place.node());
+    }
+    node.wait_query(
+        "a",
+        "distinct(7777), findall(x, (got(Id), Id > 2^25), New), length(New, 3333)",
+    );
+    assert!(node.query("a", high).is_empty());
 
     let now = format!("--as-of={}", node.broadcast("nothing"));
     for flag in ["--read-only", &now] {

@@ -61,7 +61,12 @@ fn an_import_goes_on_after_a_kill_and_adds_no_fact_twice() {
     let (added, skipped) = import(&world, &[&file]);
     assert!(added > 0 && skipped > 0 && facts(&world, "item/2") == text);
     let renamed = world.program("other.pl", &text.replace('\n', "\r\n"));
-    assert_eq!(import(&world, &[&renamed]), (0, 800));
+    assert_eq!(
+        import(&world, &[&world.program("items.pl", &text.replace('\n', "\r\n"))]),
+        (0, 800)
+    );
+    refused(&world, &["import", &renamed], &["another file", "--only-new", "--again"]);
+    assert_eq!(import(&world, &[&renamed, "--only-new"]), (0, 800));
     assert_eq!(import(&world, &[&file, "--again"]), (800, 0));
     assert_eq!(node.space("local")["facts"], 1600);
 }
@@ -87,7 +92,7 @@ fn a_file_that_has_grown_adds_only_its_new_facts() {
         assert_eq!(import(&world, &[&world.program("n.pl", &text(count))]), (added, count - added));
     }
     // The head of a file passes for another, which must not be taken for the one that has grown.
-    assert_eq!(import(&world, &[&world.program("n.pl", &text(1))]), (0, 1));
+    assert_eq!(import(&world, &[&world.program("n.pl", &text(1)), "--missing"]), (0, 1));
     assert_eq!(import(&world, &[&world.program("n.pl", &text(601))]), (1, 600));
     let changed = world.program("n.pl", &text(700).replace("(300)", "(a)"));
     refused(&world, &["import", &changed], &["its 601 facts", "duplicated", "--again"]);
@@ -101,9 +106,9 @@ fn an_import_goes_by_the_facts_that_the_space_has() {
     let _node = world.up_with("a", &format!("{LIBRARY}:- replicated(item/2).\n"));
     let file = |text: String| world.program("items.pl", &text);
     assert_eq!(import(&world, &[&file(items(0..300))]), (300, 0));
-    assert_eq!(import(&world, &[&file(items((0..300).rev()))]), (0, 300));
+    assert_eq!(import(&world, &[&file(items((0..300).rev())), "--missing"]), (0, 300));
     assert_eq!(import(&world, &[&file(items((0..9).chain((9..300).rev())))]), (0, 300));
-    assert_eq!(import(&world, &[&file(items([7, 7, 500].into_iter()))]), (2, 1));
+    assert_eq!(import(&world, &[&file(items([7, 7, 500].into_iter())), "--missing"]), (2, 1));
     for count in [300, 301] {
         world.run_ok(["transact", "retractall(item(_, _))"]);
         assert_eq!(import(&world, &[&file(items(0..count))]), (count as u64, 0));
@@ -116,6 +121,26 @@ fn an_import_goes_by_the_facts_that_the_space_has() {
     assert_eq!(import(&world, &[&grown, "--update", "--by=1"]), (1, 0));
     assert_eq!(import(&world, &[&grown, "--replace"]), (0, 0));
     assert!(facts(&world, "item") == items(0..302));
+}
+
+#[test]
+fn a_file_that_may_repeat_or_correct_facts_is_refused_whole_unless_they_have_a_key() {
+    let world = World::new();
+    let keyed = ":- replicated(user(id:integer) + unique(id)).\n";
+    let _node = world.up_with("a", &format!("{LIBRARY}{keyed}"));
+    import(&world, &[&world.program("monday.pl", &items(0..2))]);
+    for (name, text, why) in [
+        ("tuesday.pl", items((2..400).chain([1])), "line 399: the space already has this fact"),
+        ("tuesday.pl", items(0..3), "another file"),
+        ("monday.pl", items(7..9), "a file of this name"),
+    ] {
+        refused(&world, &["import", &world.program(name, &text)], &[why, "--only-new"]);
+        assert!(facts(&world, "item/2") == items(0..2));
+    }
+    assert_eq!(import(&world, &[&world.program("tuesday.pl", &items(1..3)), "--only-new"]), (2, 0));
+    assert_eq!(import(&world, &[&world.program("wednesday.pl", &items(5..7))]), (2, 0));
+    import(&world, &[&world.program("users.pl", "user(1).\nuser(2).\n")]);
+    assert_eq!(import(&world, &[&world.program("users.pl", "user(3).\nuser(1).\n")]), (1, 1));
 }
 
 #[test]

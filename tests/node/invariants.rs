@@ -128,10 +128,10 @@ fn a_rebuild_brings_its_invariants_and_keeps_those_of_others() {
     world.run_ok(["rebuild", "a", &world.program("new.pl", &times(11))]);
     // A rebuild leaves alone what others have declared before it began.
     node.run_agent(&world.program("audit.pl", &audit), "audit", json!({}));
-    refused(&world, &["rebuild", "accept", "a"], "large(11)");
+    refused(&world, &["rebuild", "accept", "a", "--yes"], "large(11)");
     assert_eq!(node.query("a", "got(N)"), ["N = 2"]);
     world.run_ok(transact("audit", "assertz(waived(11))"));
-    world.run_ok(["rebuild", "accept", "a"]);
+    world.run_ok(["rebuild", "accept", "a", "--yes"]);
     refused(&world, &transact("audit", "assertz(got(2))"), "violated(odd(2))");
     world.run_ok(["rebuild", "back", "a"]);
     world.run_ok(transact("audit", "assertz(got(2))"));

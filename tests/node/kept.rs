@@ -105,7 +105,7 @@ fn a_rebuild_is_accepted_as_soon_as_it_has_started_with_its_node() {
     world.run_ok(["rebuild", "a", &world.program("new.pl", SLOW)]);
     node.down();
     let node = world.up(&[]);
-    let told = world.run_ok(["rebuild", "accept", "a"]);
+    let told = world.run_ok(["rebuild", "accept", "a", "--yes"]);
     assert!(told.contains("new.pl"), "{told}");
     node.down();
 }

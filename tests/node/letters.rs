@@ -1,6 +1,6 @@
 //! Tests of dead letters: after the program was fixed they are handled exactly once, or they are dropped.
 
-use crate::world::{Node, World, kill, wait_for};
+use crate::world::{Node, World, kill};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -327,7 +327,7 @@ fn a_restart_after_a_mend_goes_on_with_the_letters() {
 }
 
 #[test]
-fn timers_that_fail_pause_an_agent_that_keeps_no_letters() {
+fn timers_that_throw_pause_an_agent_that_asks_for_it() {
     let world = World::new();
     let node = world.up(&[]);
     let text = ":- use_module(library(synod)).\non(start) :- every(0.01, tick), every(0.005, other).\non(timer(tick)) :- throw(no).\n";
@@ -338,73 +338,52 @@ fn timers_that_fail_pause_an_agent_that_keeps_no_letters() {
 }
 
 #[test]
-fn a_program_that_a_fresh_engine_finds_keeps_all_its_letters() {
+fn an_error_makes_a_letter_that_no_other_replaces_and_a_failure_none() {
     let world = World::new();
-    let text = keeping("true").replace(" n(X)", " n(X, _)");
-    let node = world.up_with("a", &text.replace(":- agent(letters(errors)).", ""));
-    let pid = node.wait_agent("a", |agent| agent["pid"].is_u64())["pid"].as_u64().unwrap();
-    world.program("a.pl", &text);
-    kill(pid as u32, Signal::KILL);
-    wait_for("the new epoch", || node.log("a").iter().any(|line| line.contains("a new epoch")));
-    // Eight fit.
-    for x in 1..=9 {
-        node.broadcast(&format!("n({x}, '{}')", "x".repeat(500_000)));
+    let text = |divisor: &str| {
+        format!(
+            ":- use_module(library(synod)).\n:- replicated(seen/1).
+             on(event(_, _, n(X, D))) :- _ is X // {divisor}, assertz(seen(X)).
+             on(event(_, _, guard(X))) :- X > 0.
+             on(event(_, _, large(_))) :- throw(no)."
+        )
+    };
+    let node = world.up_with("a", &text("D"));
+    let events = (1..=1100).map(|x| format!("n({x}, junk)\n")).collect::<String>()
+        + "n(1101, 0)\nguard(0)\nn(1102, 1)\n";
+    let before = node.get("/v1/status")["spaces"][0]["index"].as_u64().unwrap();
+    world.run_ok(["broadcast", "--lines", &world.program("events", &events)]);
+    node.wait_query("a", "seen(1102)");
+    let commands = world.run_ok(["log", "show", "--json", "--from", &before.to_string()]);
+    let with_letters = commands.lines().filter(|it| it.contains("could not be handled")).count();
+    assert!((1..100).contains(&with_letters), "letters share commands: {with_letters}");
+    // These are too large for that, and 4 MiB together.
+    for _ in 0..7 {
+        node.broadcast(&format!("large('{}')", "x".repeat(700_000)));
     }
-    let agent = node.wait_agent("a", |agent| agent["state"] == "paused");
-    assert!(
-        agent["why"].as_str().unwrap().contains("the limit of dead letters is reached ("),
-        "{agent}"
-    );
-    assert!(node.letters("a")[0]["event"].as_str().unwrap().starts_with("n(1,"));
-    node.down();
-}
+    node.wait_agent("a", |agent| agent["letters"] == 1108);
+    let logged = world.run_ok(["agent", "logs", "a", "--json"]);
+    let of_guard = logged.lines().find(|it| it.contains("guard(0)")).unwrap();
+    assert!(of_guard.contains("\"info\""), "{of_guard}");
 
-#[test]
-fn no_letter_is_dropped_for_another_one_unnoticed() {
-    let world = World::new();
-    let node = world.up(&[]);
-    let text = |wrong: &str| keeping(wrong).replace(" n(X)", " n(X, _)");
-    node.run_kept(&world.program("a.pl", &text("true")), "a", json!({}));
-    let other = text("true").replace("seen", "other");
-    node.run_kept(&world.program("b.pl", &other), "b", json!({ "pause_after": 0 }));
-    let deadly = |wrong: &str| text(wrong).replace("seen", "third");
-    node.run_kept(&world.program("c.pl", &deadly("( X < 9 -> true ; halt(1) )")), "c", json!({}));
-    // Eight fit.
-    for x in 1..=9 {
-        node.broadcast(&format!("n({x}, '{}')", "x".repeat(500_000)));
+    for pattern in ["n(_, junk)", "event(_, _, large(_))"] {
+        world.run_ok(["agent", "letters", "a", "--drop", "--matching", pattern]);
     }
-    let agent = node.wait_agent("a", |agent| agent["state"] == "paused");
-    assert!(
-        agent["why"].as_str().unwrap().contains("the limit of dead letters is reached ("),
-        "{agent}"
-    );
-    // On a slow machine, the ninth event has waited long enough to be named, too.
-    let near = agent["near"].as_array().unwrap().iter().map(|it| it.as_str().unwrap());
-    let limits = Vec::from_iter(near.filter(|it| !it.starts_with("behind: ")));
-    assert_eq!(limits, ["size of letters: 95 % of the limit"]);
-    let letters = node.letters("a");
-    assert_eq!(letters.len(), 8);
-    let dropped = format!("the oldest were dropped: {}", letters[0]["position"].as_str().unwrap());
-    wait_for("the warning", || node.log("b").iter().any(|line| line.contains(&dropped)));
-    world.program("a.pl", &text("fail"));
+    world.program("a.pl", &text("max(1, D)"));
     node.post("/v1/agents/a/reload", &Value::Null);
-    node.wait_query("a", "seen(9)");
-    assert_eq!(numbers(&node), (1..=9).collect::<Vec<_>>());
-    // The same holds for an event on which engines die.
-    node.wait_agent("c", |agent| agent["state"] == "paused");
-    world.program("c.pl", &deadly("fail"));
-    node.post("/v1/agents/c/reload", &Value::Null);
-    node.wait_query("c", "third(9)");
-    assert_eq!(node.query("c", "third(X)"), node.query("a", "seen(X)"));
+    let retried = world.run_ok(["agent", "letters", "a", "--retry", "--matching", "n(_, _)"]);
+    assert!(retried.lines().count() == 1 && retried.contains("n(1101,0)  handled"), "{retried}");
+    assert_eq!(numbers(&node), [1102, 1101]);
+    assert!(node.letters("a").is_empty());
     node.down();
 }
 
 #[test]
-fn an_event_whose_call_finds_no_agent_is_a_letter_and_one_whose_call_throws_is_not() {
+fn an_event_whose_call_finds_no_agent_is_a_letter_although_its_handler_only_fails() {
     let world = World::new();
     let head = ":- use_module(library(synod)).\n";
     let shop = ":- replicated(order/2).\n\
-                on(event(_, _, buy(I))) :- prices::price(I, P), assertz(order(I, P)).";
+                on(event(_, _, buy(I))) :- catch(prices::price(I, P), _, fail), assertz(order(I, P)).";
     let node = world.up_with("a", &format!("{head}{shop}"));
     node.broadcast("buy(1)");
     node.wait_agent("a", |agent| agent["letters"] == 1);
@@ -477,5 +456,70 @@ adult(_-18)."
     for (letter, place) in letters.iter().zip(places) {
         assert_eq!(letter["place"], place);
         assert!(log.iter().any(|line| line.ends_with(place)), "{place}: {log:#?}");
+    }
+}
+
+#[test]
+fn a_violation_makes_a_letter_unless_its_sender_is_told_and_so_does_an_error_at_the_start() {
+    let world = World::new();
+    let text = ":- use_module(library(synod)).\n:- replicated(seen/1).
+        :- invariant(negative, (seen(X), X < 0)).
+        on(start) :- throw(no).
+        on(event(_, _, n(X))) :- assertz(seen(X)).";
+    let node = world.up_with("a", text);
+    node.broadcast("n(-1)");
+    let told = world.run(["broadcast", "--wait", "--json", "n(-2)"]);
+    assert!(told.code == 1 && told.stdout.contains("refused"), "{told:?}");
+    let letters = world.run_ok(["agent", "letters", "a"]);
+    assert_eq!(node.letters("a").len(), 2, "{letters}");
+    assert!(letters.contains("start") && letters.contains("n(-1)"), "{letters}");
+    node.down();
+}
+
+#[test]
+fn an_event_that_waits_while_its_clause_is_dropped_becomes_a_letter() {
+    let world = World::new();
+    let text = |event: &str| {
+        format!(
+            ":- use_module(library(synod)).\n:- replicated(seen/1).
+             on(event(_, _, {event})) :- assertz(seen(X))."
+        )
+    };
+    let node = world.up_with("a", &text("n(X)"));
+    world.run_ok(["agent", "stop", "a"]);
+    node.broadcast("n(1)");
+    node.broadcast("other");
+    world.run_ok(["run", "--detach", &world.program("a.pl", &text("m(X)"))]);
+    node.wait_agent("a", |agent| agent["letters"] == 1);
+    node.broadcast("n(2)");
+    node.broadcast("m(3)");
+    node.wait_query("a", "seen(3)");
+    mend(&world, &node, &text("n(X)"));
+    assert_eq!(retry(&node, &json!({ "all": true })).len(), 1);
+    assert_eq!(numbers(&node), [3, 1]);
+    node.down();
+}
+
+#[test]
+fn a_handler_cannot_store_an_id_again_after_a_restart() {
+    let engines = ["scryer"].into_iter().chain(crate::support::has_swi("letters").then_some("swi"));
+    for engine in engines {
+        let world = World::new();
+        let text = format!(
+            ":- use_module(library(synod)).\n:- use_module(library(gensym)).
+             :- agent(engine({engine})).\n:- replicated([item/2, hits/2]).
+             on(event(_, _, hit(Page))) :- flag(Page, N, N+1), assertz(hits(Page, N)).
+             on(event(_, _, add(Name))) :- gensym(t, T), atom_concat(a, T, Id), assertz(item(Id, Name))."
+        );
+        let node = world.up_with("a", &text);
+        for event in ["hit(a)", "hit(b)", "add(a)"] {
+            node.broadcast(event);
+        }
+        node.wait_query("a", "hits(b, 0), item(at1, a)");
+        node.post("/v1/agents/a/restart", &Value::Null);
+        node.broadcast("add(b)");
+        node.wait_agent("a", |agent| agent["letters"] == 1);
+        assert_eq!(node.query("a", "item(at1, Name)"), ["Name = a"], "{engine}");
+        node.down();
     }
 }

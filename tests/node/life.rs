@@ -80,7 +80,7 @@ const SPEAKER: &str = r#"
 :- replicated(heard/3).
 :- replicated(account/2).
 on(start) :- subscribe(news), watch(account/2, [others]).
-on(event(_, From, tell(Agent, What))) :- atom(From), self(speaker), send(Agent, What).
+on(event(_, From, tell(Agent, What))) :- atom(From), self(speaker), send(Agent, f(X, X, What)).
 on(event(_, _, news(What))) :- self(speaker), publish(news, What).
 on(event(_, _, open(Who, Whom))) :- self(Who), assertz(account(Whom, 0)).
 on(event(_, _, close(Who, Whom))) :- self(Who), retract(account(Whom, _)).
@@ -104,7 +104,7 @@ fn agents_of_a_node_send_publish_watch_and_call() {
     }
     node.wait_agent("listener", |agent| agent["handled"].as_u64() >= Some(2));
     let heard = |what: &str| node.wait_query("speaker", &format!("heard({what})"));
-    node.broadcast("tell(listener, f(X, X, \"s\"))");
+    node.broadcast("tell(listener, \"s\")");
     heard("listener, sent(speaker), f(A, B, \"s\")), A == B, \\+ \\+ A = 1, (true");
     node.broadcast("news(1)");
     heard("listener, message(news, speaker), 1");
@@ -171,6 +171,10 @@ fn an_engine_that_has_grown_is_renewed_and_nothing_is_lost() {
     node.run_agent(&path, "a", json!({"max_memory": 96 << 20, "max_time_ms": 60_000}));
     for n in 0..EVENTS {
         node.broadcast(&format!("e({n})"));
+        // An engine looks at its memory between batches, and a long one would take it past its limit.
+        if n % 8 == 7 {
+            node.wait_query("a", &format!("seen({n}, _)"));
+        }
     }
     node.wait_query("a", &format!("seen({}, _)", EVENTS - 1));
     let answers = node.query("a", "findall(K, seen(K, 1), Ks), length(Ks, N)");

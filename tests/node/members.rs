@@ -156,10 +156,14 @@ fn a_person_is_asked_before_a_removal_costs_the_quorum() {
 }
 
 #[test]
-fn a_script_leaves_and_is_warned_if_that_costs_the_quorum() {
+fn a_script_costs_the_quorum_only_with_a_yes() {
     let mut group = Group::of_three();
     let (away, leader, other) = without_a_follower(&mut group);
-    let ran = other.world.run(["space", "leave", SPACE]);
+    for args in [["space", "leave", SPACE], ["space", "remove", leader.name]] {
+        let ran = other.world.run(args);
+        assert!(ran.code == 2 && ran.stderr.contains("add --yes"), "{ran:?}");
+    }
+    let ran = other.world.run(["space", "leave", SPACE, "--yes"]);
     let lost = format!("nothing can be written without {away}");
     assert!(ran.code == 0 && ran.stderr.contains(&lost), "{ran:?}");
     wait_for("it to be gone", || leader.part(other.name).is_none());

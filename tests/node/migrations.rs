@@ -104,26 +104,27 @@ fn the_example_migrates_once_and_is_replayed() {
 }
 
 #[test]
-fn the_warning_about_orphans_says_what_to_write() {
+fn what_is_said_of_orphans_shows_the_migration() {
     let world = World::new();
     let node = world.up_with("a", BEFORE);
     transact(&world, "assertz(account(ann, 1))");
     let wider = [HEAD, ":- replicated(account/3).\n"].concat();
-    let warning = reload(&world, &[&wider]);
-    let restarted = said(&world, &["agent", "restart", "a"], true);
+    let refusal = refused(&world, &[&wider], "account/2 has 1 fact,");
     world.run_ok(["agent", "stop", "a"]);
-    let run = said(&world, &["run", "--detach", &world.program("a.pl", &wider)], true);
-    for text in [&warning, &restarted, &run] {
-        assert!(text.contains("account/2 has 1 fact,"), "{text}");
-    }
-    let advice = |text: &str| text.split('`').skip(1).step_by(2).collect::<Vec<_>>().join("\n");
+    let run = said(&world, &["run", "--detach", &world.program("a.pl", &wider)], false);
+    assert!(run.contains("account/2 has 1 fact,"), "{run}");
+    let advice = |text: &str| {
+        let code = text.split('`').skip(1).step_by(2).filter(|it| !it.starts_with("synod"));
+        code.collect::<Vec<_>>().join("\n")
+    };
+    let migrating = world.program("a.pl", &format!("{wider}{}", advice(&refusal)));
+    world.run_ok(["run", "--detach", &migrating]);
     transact(&world, "assertz(account(bob, 2, usd))");
-    reload(&world, &[&wider, &advice(&warning)]);
     let renamed = [HEAD, ":- replicated('My purse'/3).\n"].concat();
     reload(&world, &[&renamed, &advice(&reload(&world, &[&renamed]))]);
     assert_eq!(
         node.query("a", "'My purse'(A, _, C)"),
-        ["A = bob, C = usd", "A = ann, C = default"]
+        ["A = ann, C = default", "A = bob, C = usd"]
     );
 }
 
@@ -299,7 +300,7 @@ fn rebuilt_facts_need_no_migration_and_those_from_before_still_do() {
     node.broadcast("deposit(ann, 3)");
     wait_total(&node, 3);
     world.run_ok(["rebuild", "a", &world.program("new.pl", &gated())]);
-    world.run_ok(["rebuild", "accept", "a"]);
+    world.run_ok(["rebuild", "accept", "a", "--yes"]);
     assert_eq!(node.query("a", "account(ann, N)"), ["N = 300"]);
     world.run_ok(["rebuild", "back", "a"]);
     assert_eq!(node.query("a", "account(ann, N)"), ["N = 3"]);

@@ -12,6 +12,10 @@ const RULES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring/ru
 const PROGRAM: &str = "
 :- use_module(library(synod)).
 on(event(_, _, bad)) :- throw(bad).
+:- replicated(p/1).
+:- invariant(none, p(_)).
+on(event(_, _, unwanted)) :- fail.
+on(event(_, _, forbidden)) :- assertz(p(1)).
 on(event(_, _, good)).
 ";
 /// How many minutes a series has its first value, and when the alerts are looked at.
@@ -97,6 +101,14 @@ fn agent_and_disk(expect: Expect) {
     expect(&world, &healthy, &healthy, &[]);
     node.broadcast("bad");
     handled(&node, 2);
+    let with_letter = metrics(&world);
+    expect(&world, &with_letter, &with_letter, &["SynodAgentLetters"]);
+    let strict = world.run(["status", "--ready", "--strict"]);
+    assert!(strict.code == 1 && strict.stderr.contains("1 dead letters"), "{strict:?}");
+    world.run_ok(["agent", "letters", "a", "--drop", "--all"]);
+    node.broadcast("unwanted");
+    assert_eq!(world.run(["broadcast", "--wait", "forbidden"]).code, 1);
+    handled(&node, 4);
     expect(&world, &healthy, &metrics(&world), &["SynodAgentSkipsEvents"]);
     assert_eq!(world.run(["status", "--ready"]).code, 0);
     let strict = world.run(["status", "--ready", "--strict"]);

@@ -67,7 +67,7 @@ fn a_call_outside_is_done_once_whatever_becomes_of_its_handler() {
     node.broadcast("pay(5)");
     assert_eq!(paid(&node, "shop.rebuild", 5), ["By = second(5)"]);
     assert_eq!(paid(&node, "shop.rebuild", 2), ["By = first(2)"]);
-    assert_eq!(world.run(["rebuild", "accept", "shop"]).code, 0);
+    assert_eq!(world.run(["rebuild", "accept", "shop", "--yes"]).code, 0);
     node.broadcast("pay(6)");
     assert_eq!(paid(&node, "shop", 6), ["By = third(6)"]);
     assert_eq!(node.query("shop", "paid(N, _)").len(), 6);
@@ -91,7 +91,7 @@ fn a_rebuild_takes_the_place_of_a_busy_agent_and_makes_no_call_that_was_given_up
     world.run_ok(["rebuild", "shop", &world.program("new_shop.pl", &version("second"))]);
     let mut count = 0;
     std::thread::scope(|scope| {
-        let accepted = scope.spawn(|| world.run_ok(["rebuild", "accept", "shop"]));
+        let accepted = scope.spawn(|| world.run_ok(["rebuild", "accept", "shop", "--yes"]));
         while count < 100 && !accepted.is_finished() {
             count += 1;
             node.broadcast(&format!("pay({count})"));

@@ -18,6 +18,7 @@ fn program(partitions: u32, modulus: u32) -> String {
 {directive}
 partition_key(plain(K, _), K).
 partition_key(wrapped(f(K), _), K).
+partition_key(wrapped(unbound, _), K) :- functor(K, f, 1).
 partition_key(activity(job(K), _), K).
 partition_key(e(N), K) :- K is N mod {modulus}.
 on(start) :- assertz(started), assertz(here(main)).
@@ -70,7 +71,7 @@ fn a_key_has_one_engine_and_users_see_one_agent() {
             hears(&world, &format!("wrapped(f({key}), here({key}))"), "handled by a\n");
         }
         hears(&world, "wrapped(none, here(main))", "handled by a\n");
-        hears(&world, "plain(_, here(main))", "handled by a\n");
+        hears(&world, "wrapped(unbound, here(main))", "handled by a\n");
         assert!(node.log("a").iter().any(|it| it.contains("gave no key (instantiation_error")));
         hears(
             &world,

@@ -60,10 +60,10 @@ fn a_script_may_halt_in_any_clause() {
 }
 
 #[test]
-fn a_script_formats_as_in_swi_prolog_unless_it_is_for_scryer() {
+fn a_script_formats_as_in_swi_prolog_if_it_asks_for_that() {
     let world = World::new();
     let script = "name(\"Ann\").\n:- name(N), format(\"~w~n\", [N]), halt.\n";
-    for (head, wanted) in [("", "Ann\n"), (":- use_module(library(format)).\n", "[A,n,n]\n")] {
+    for (head, wanted) in [(":- use_module(library(swi)).\n", "Ann\n"), ("", "[A,n,n]\n")] {
         let ran = world.run(["run", &world.program("script.pl", &format!("{head}{script}"))]);
         assert_eq!(ran.stdout, wanted, "{ran:?}");
     }

@@ -59,7 +59,7 @@ fn a_new_agent_may_begin_with_the_past() {
     let middle = node.broadcast("last(0)");
     deposit(&node, 100, 0, &mut sums);
     let path = world.program("bank.pl", &bank(0));
-    let ran = world.run(["run", "--detach", "--from", "beginning", &path]);
+    let ran = world.run(["run", "--detach", "--yes", "--from", "beginning", &path]);
     assert_eq!(ran.code, 0, "{ran:?}");
     deposit(&node, 100, 0, &mut sums);
     last(&node, 1);
@@ -71,7 +71,7 @@ fn a_new_agent_may_begin_with_the_past() {
     let late = bank(0).replace("account", "late").replace("seen", "late_seen");
     let path = world.program("late.pl", &late);
     let from = middle.to_string();
-    assert_eq!(world.run(["run", "--detach", "--from", &from, &path]).code, 0);
+    assert_eq!(world.run(["run", "--detach", "--yes", "--from", &from, &path]).code, 0);
     node.wait_query("late", "late_seen(1)");
     assert_eq!(node.query("late", "late_seen(X)"), ["X = 0", "X = 1"]);
     // It goes on where it was after a restart.
@@ -141,7 +141,7 @@ fn a_rebuilt_agent_takes_over_in_one_step_and_back() {
     assert!(
         node.log("bank.rebuild").iter().any(|line| line.contains("held back: broadcast(rich("))
     );
-    let accepted = world.run(["rebuild", "accept", "bank"]);
+    let accepted = world.run(["rebuild", "accept", "bank", "--yes"]);
     assert_eq!(accepted.code, 0, "{accepted:?}");
     assert_eq!(accounts(&node, "bank"), right);
     both(&node, 50, &mut wrong, &mut right);
@@ -191,7 +191,7 @@ fn the_way_back_has_the_program_and_all_facts_from_before() {
     assert!(rebuilt.stderr.contains("no longer contains the previous program"), "{rebuilt:?}");
     let back = world.run(["rebuild", "back", "bank"]);
     assert!(back.code == 1 && back.stderr.contains("no previous program"), "{back:?}");
-    world.run_ok(["rebuild", "accept", "bank"]);
+    world.run_ok(["rebuild", "accept", "bank", "--yes"]);
     node.post("/v1/forget", &json!({"subject": "bob"}));
     let aside = node.post("/v1/facts", &json!({"pattern": "'rebuild:bank:account'(_, _)"}));
     assert_eq!(aside["facts"].as_array().map(Vec::len), Some(1), "{aside}");
@@ -201,7 +201,7 @@ fn the_way_back_has_the_program_and_all_facts_from_before() {
     world.program("bank.pl", &text);
     let back = world.run(["rebuild", "back", "bank"]);
     assert!(back.code == 2 && back.stderr.contains("has since been forgotten"), "{back:?}");
-    world.run_ok(["rebuild", "accept", "bank"]);
+    world.run_ok(["rebuild", "accept", "bank", "--yes"]);
     assert_eq!(world.run_ok(["facts", "account/2"]), "account(ann,18).\n");
     node.down();
 }
@@ -221,7 +221,7 @@ fn another_agent_takes_transactions_right_after_an_exchange() {
             scope.spawn(|| assert_eq!(world.run(slow).code, 1));
         }
     });
-    world.run_ok(["rebuild", "accept", "bank"]);
+    world.run_ok(["rebuild", "accept", "bank", "--yes"]);
     world.run_ok(["transact", "--agent", "other", "assertz(noted(1))"]);
     node.down();
 }
@@ -236,7 +236,7 @@ fn an_event_that_ends_the_engines_of_a_rebuild_counts_as_failed() {
     let halting = bank(0).replace("Sum is", "( Who == 2 -> halt(3) ; true ), Sum is");
     let told = world.run_ok(["rebuild", "bank", &world.program("halting.pl", &halting)]);
     assert!(told.contains(", 1 handlers failed"), "{told}");
-    let accepted = world.run(["rebuild", "accept", "bank"]);
+    let accepted = world.run(["rebuild", "accept", "bank", "--yes"]);
     assert!(accepted.stderr.contains("1 of the rebuild's handlers failed"), "{accepted:?}");
     node.down();
 }
@@ -268,7 +268,7 @@ fn an_exchange_tells_what_it_does_not_do_and_the_past_knows_of_it() {
     let new = world.program("new_bank.pl", &bank(0));
     let swap = world.run(["rebuild", "bank", &new, "--swap"]);
     assert!(swap.code == 2 && swap.stderr.contains("writes to seen/1"), "{swap:?}");
-    let swap = world.run(["rebuild", "accept", "bank"]);
+    let swap = world.run(["rebuild", "accept", "bank", "--yes"]);
     assert!(swap.code == 0 && !swap.stdout.contains("with its facts"), "{swap:?}");
     let letter = format!("deposit(1,99) at {letter}.0");
     for told in ["seen/1 is not rebuilt", "count): reader", "messages are never sent", &letter] {
@@ -300,15 +300,15 @@ fn an_exchange_does_not_undo_transactions_unasked() {
         assert_eq!(accounts(&node, "bank"), [(1, 7)].into());
     };
     is_refused();
-    for verb in ["diff", "accept"] {
-        let told = world.run(["rebuild", verb, "bank"]);
+    for verb in [&["diff"][..], &["accept", "--yes"]] {
+        let told = world.run([&["rebuild"], verb, &["bank"]].concat());
         assert!(told.code == 0 && told.stderr.contains("account/2 did not fit"), "{told:?}");
     }
     // The way back undoes nothing, and returns what was written.
     let back = world.run(["rebuild", "back", "bank"]);
     assert!(back.code == 0 && !back.stderr.contains("transaction"), "{back:?}");
     is_refused();
-    world.run_ok(["rebuild", "accept", "bank"]);
+    world.run_ok(["rebuild", "accept", "bank", "--yes"]);
     assert_eq!(accounts(&node, "bank"), [(1, 9)].into());
     world.run_ok(["rebuild", "bank", &world.program("same.pl", &bank(0)), "--swap"]);
     assert_eq!(accounts(&node, "bank"), [(1, 7)].into(), "the transaction fits again");
@@ -340,7 +340,7 @@ fn an_exchange_names_the_letters_that_come_back() {
     let strict = world.program("strict.pl", &text.replace("account(Who, _)", "account(Who, 0)"));
     let swap = world.run(["rebuild", "bank", &strict, "--swap"]);
     assert!(swap.code == 2 && swap.stderr.contains("letters that the agent does not"), "{swap:?}");
-    let swap = world.run(["rebuild", "accept", "bank"]);
+    let swap = world.run(["rebuild", "accept", "bank", "--yes"]);
     let named = format!("a retry sends their terms again: close(1) at {early}.0");
     assert!(swap.code == 0 && swap.stderr.contains(&named), "{swap:?}");
     node.broadcast("deposit(2, 10)");
@@ -363,13 +363,13 @@ on(event(_, _, order(N))) :- {check}, assertz(seen(N)), broadcast(invoice(N)).\n
     node.broadcast("order(10)");
     node.wait_query("shop", "seen(10)");
     world.run_ok(["rebuild", "shop", &world.program("strict.pl", &program("N > 9"))]);
-    world.run_ok(["rebuild", "accept", "shop"]);
+    world.run_ok(["rebuild", "accept", "shop", "--yes"]);
     let late = node.broadcast("order(2)");
     node.wait_agent("shop", |agent| agent["letters"] == 2);
     let back = world.run(["rebuild", "back", "shop"]);
     let named = format!("the dead letters order(2) at {late}.0");
     assert!(back.code == 2 && back.stderr.contains(&format!("{named}. ")), "{back:?}");
-    let back = world.run(["rebuild", "accept", "shop"]);
+    let back = world.run(["rebuild", "accept", "shop", "--yes"]);
     let named = format!("(send them yourself if you need them): {named}\n");
     assert!(back.code == 0 && back.stderr.contains(&named), "{back:?}");
     node.down();
@@ -469,7 +469,7 @@ fn a_node_that_ends_in_the_exchange_finishes_it_when_it_starts() {
     // The space exchanges the facts, and the node cannot note that the programs are exchanged.
     let obstacle = world.data.join("agents/bank.rebuild/previous.json");
     std::fs::create_dir(&obstacle).unwrap();
-    let accepted = world.run(["rebuild", "accept", "bank"]);
+    let accepted = world.run(["rebuild", "accept", "bank", "--yes"]);
     assert!(accepted.code == 0 && accepted.stderr.contains("previous.json"), "{accepted:?}");
     assert_eq!(world.run_ok(["facts", "account/2"]), "account(1,10).\n");
     node.kill();
@@ -514,7 +514,7 @@ fn the_past_is_not_handled_into_the_facts_of_another_agent() {
     let node = world.up_with("bank", &bank(0));
     node.broadcast("deposit(1, 10)");
     node.wait_query("bank", "account(1, 10)");
-    let run = |file: &str| world.run(["run", "--detach", "--from", "beginning", file]);
+    let run = |file: &str| world.run(["run", "--detach", "--yes", "--from", "beginning", file]);
     let second = world.program("second.pl", &bank(0));
     let refused = run(&second);
     assert!(refused.code == 2 && refused.stderr.contains("count twice"), "{refused:?}");

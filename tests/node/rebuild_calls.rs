@@ -147,27 +147,8 @@ fn a_safe_swap_changes_no_facts_that_another_agent_has_declared_since() {
     start_watcher(watcher);
     assert_eq!(node.query("watcher", "done(K)"), ["K = -1", "K = -2"]);
     is_refused(&["rebuild", "back", "orders"]);
-    let forced = world.run(["rebuild", "accept", "orders"]);
+    let forced = world.run(["rebuild", "accept", "orders", "--yes"]);
     assert!(forced.code == 0 && forced.stderr.contains(why), "{forced:?}");
-    node.down();
-}
-
-#[test]
-fn a_rebuild_that_has_dropped_letters_is_not_swapped_in() {
-    let world = World::new();
-    let node = world.up_with("orders", &orders("true").replace("buy(K)", "buy(K, _)"));
-    // Eight fit.
-    for k in 1..=10 {
-        node.broadcast(&format!("buy({k}, '{}')", "x".repeat(500_000)));
-    }
-    node.wait_query("orders", "done(10)");
-    let new = orders("K > 9").replace("buy(K)", "buy(K, _)") + "\n:- agent(letters(errors)).\n";
-    let swap = world.run(["rebuild", "orders", &world.program("new.pl", &new), "--swap"]);
-    assert!(
-        swap.code == 2 && swap.stderr.contains("1 dead letters of the rebuild were dropped"),
-        "{swap:?}"
-    );
-    assert_eq!(node.query("orders", "done(K)").len(), 10);
     node.down();
 }
 
@@ -276,7 +257,7 @@ fn what_a_rebuild_cannot_do_again_is_not_swapped_in_unseen() {
         let new = world.program("new.pl", &format!("{head}{new}"));
         let swap = world.run(["rebuild", "orders", &new, "--swap"]);
         assert!(swap.code == 2 && swap.stderr.contains(why), "{swap:?}");
-        assert!(world.run(["rebuild", "accept", "orders"]).stderr.contains(why));
+        assert!(world.run(["rebuild", "accept", "orders", "--yes"]).stderr.contains(why));
         node.down();
     }
 }

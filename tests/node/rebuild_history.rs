@@ -75,7 +75,7 @@ fn an_unchanged_program_comes_to_the_same_facts(engine: &str) {
     assert!(world.run_ok(["replay", "--agent", &same, "--name", "shop"]).contains("; 0 of"));
     node.wait_agent("shop.rebuild", |it| it["lag"] == 0);
     assert_same(&node);
-    world.run_ok(["rebuild", "accept", "shop"]);
+    world.run_ok(["rebuild", "accept", "shop", "--yes"]);
     node.wait_query("shop", "trail([start|_])");
     let why = world.run_ok(["why", "--agent", "shop", "sold(_, _, _)"]);
     assert!(why.contains("by shop.rebuild on commits("), "{why}");
@@ -121,7 +121,7 @@ fn a_call_that_fails_and_a_write_that_does_not_fit_are_named() {
     let node = world.up(&[]);
     node.wait_query("shop.rebuild", "trail([start|_])");
     let before = facts(&world);
-    let strict = node.ask("POST", "/v1/agents/shop/rebuild/accept?strict=true", &json!({}));
+    let strict = node.ask("POST", "/v1/agents/shop/rebuild/accept", &json!({}));
     assert_eq!(strict.unwrap().0, 409);
     assert_eq!(facts(&world), before);
     node.down();
@@ -139,7 +139,7 @@ fn calls_without_a_record_are_named_and_keep_their_writes() {
         assert_ends(&replay, code, "1 run of sell/2");
     }
     assert_ends(&world.run(["rebuild", "shop", &same, "--swap"]), 2, "record(all)");
-    world.run_ok(["rebuild", "accept", "shop"]);
+    world.run_ok(["rebuild", "accept", "shop", "--yes"]);
     assert_eq!(facts(&world)[1..], before[1..]);
     node.down();
 }

@@ -65,7 +65,7 @@ fn pending_work_follows_the_facts(engine: &str) {
         world.run_ok(["rebuild", "shop", &world.program("new.pl", &shop("I >= 2", "true"))]);
     assert!(shown.contains("+overdue(3) at ") && shown.contains("-overdue(1) at "), "{shown}");
     assert_eq!(pending(&world), before);
-    assert!(world.run_ok(["rebuild", "accept", "shop"]).contains("runs version 2"));
+    assert!(world.run_ok(["rebuild", "accept", "shop", "--yes"]).contains("runs version 2"));
     assert_deadlines(&world, &[3, 4, 7]);
     assert_eq!(node.agent("shop")["engine"], engine);
     order(5);
@@ -81,8 +81,8 @@ fn pending_work_follows_the_facts(engine: &str) {
     assert_eq!(pending(&world), before);
     wait_for_partitions(&node, "shop", 2);
     order(0);
-    for verb in ["diff", "accept"] {
-        let ran = world.run(["rebuild", verb, "shop"]);
+    for verb in [&["diff"][..], &["accept", "--yes"]] {
+        let ran = world.run([&["rebuild"], verb, &["shop"]].concat());
         assert!(ran.code == 0 && ran.stderr.contains("does not start these activities"), "{ran:?}");
     }
     assert_deadlines(&world, &[0, 1, 3, 7]);

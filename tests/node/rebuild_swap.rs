@@ -80,8 +80,8 @@ fn a_rebuild_from_before_a_restart_is_not_taken_for_flawless() {
     let node = world.up(&[]);
     node.wait_query("a", "got(3)");
     node.wait_query("a.rebuild", "got(3)");
-    for verb in ["diff", "accept"] {
-        let ran = world.run(["rebuild", verb, "a"]);
+    for verb in [&["diff"][..], &["accept", "--yes"]] {
+        let ran = world.run([&["rebuild"], verb, &["a"]].concat());
         assert!(ran.stderr.contains("earlier handler failures are not counted"), "{ran:?}");
     }
 }

@@ -68,7 +68,7 @@ fn a_paused_agent_is_rebuilt_and_taken_back() {
         let back = world.run(["rebuild", "back", "orders"]);
         if is_refused {
             assert!(back.code == 2 && back.stderr.contains("order(3,50) at"), "{back:?}");
-            let accepted = world.run(["rebuild", "accept", "orders"]);
+            let accepted = world.run(["rebuild", "accept", "orders", "--yes"]);
             assert!(
                 accepted.code == 0 && accepted.stderr.contains("order(3,50) at"),
                 "{accepted:?}"

@@ -103,7 +103,12 @@ fn every_operation_and_field_of_a_release_is_there() {
     for (release, file) in of_releases(".openapi.json") {
         let then =
             api::Surface::of(&serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap());
-        let broken = then.broken_by(&now);
+        let mut broken = then.broken_by(&now);
+        // These optional fields told of faults that can no longer happen: dropped letters, and an event with a variable.
+        broken.retain(|it| {
+            !it.contains("dropped_letters")
+                && !(it.contains("/v1/broadcast") && it.contains("warning"))
+        });
         assert!(broken.is_empty(), "clients of {release} would notice: {broken:#?}");
     }
 }

@@ -16,7 +16,7 @@ const SHOP: &str = r#"
 :- replicated([begun/1, ticked/1, seen/1, heard/1, started/1 MORE]).
 on(engine) :- true.
 on(start) :-
-    assertz(begun(VERSION)), every(0.02, tick), watch(thing/1), subscribe(news).
+    assertz(begun(1)), every(0.02, tick), watch(thing/1), subscribe(news).
 on(timer(tick)) :- \+ ticked(VERSION), assertz(ticked(VERSION)).
 on(changed(assertz(thing(X)))) :- assertz(seen(VERSION-X)).
 on(message(news, _, X)) :- assertz(heard(VERSION-X)).
@@ -34,7 +34,7 @@ fn reload(node: &Node, name: &str) -> (u16, Value) {
 }
 
 #[test]
-fn what_the_node_keeps_goes_on_and_start_does_not_run_again() {
+fn what_the_node_keeps_goes_on_and_an_unchanged_start_does_not_run_again() {
     let world = World::new();
     let node = world.up_with("shop", &shop("1", ""));
     node.wait_query("shop", "ticked(1)");
@@ -60,7 +60,7 @@ fn what_the_node_keeps_goes_on_and_start_does_not_run_again() {
     assert_eq!(node.query("shop", "begun(V)"), ["V = 1"]);
     // A restart runs `on(start)` again.
     world.run_ok(["agent", "restart", "shop"]);
-    node.wait_query("shop", "begun(2)");
+    node.wait_query("shop", "count_facts(begun(_), 2)");
     node.down();
 }
 
@@ -82,7 +82,7 @@ const SLOW: &str = r#"
 :- replicated([begun/1, over/1]).
 on(event(_, _, over)) :- assertz(over(VERSION)).
 version(VERSION).
-slow :- assertz(begun(1)), repeat, sleep(0.01), linearizable(over(_)), !.
+slow :- transaction(assertz(begun(1))), repeat, sleep(0.01), linearizable(over(_)), !.
 "#;
 
 #[test]

@@ -126,6 +126,7 @@ fn one_space_outlasts_a_partition_a_wiped_founder_and_new_addresses() {
     pods.waits(0, "2 of 3");
     pods.waits(1, "1 of 3");
     pods.sites.cable(1, true);
+    pods.places[2].world.form_cluster("bank");
     let id = pods.formed();
     for name in ["bank-api", "bank", "bank-0.bank"] {
         for domain in ["", ".shop", ".shop.svc", ".shop.svc.cluster.local"] {
@@ -160,6 +161,7 @@ fn one_space_outlasts_a_partition_a_wiped_founder_and_new_addresses() {
 fn a_wiped_majority_founds_nothing_and_strangers_replace_nobody() {
     let Some(mut pods) = Pods::new("replicas::a_wiped_majority") else { return };
     (0..3).for_each(|n| pods.start(n, &[]));
+    pods.places[0].world.form_cluster("bank");
     let id = pods.formed();
     wait_for("the account", || {
         pods.places[2].world.run(["broadcast", "--wait", "open(ann)"]).code == 0
@@ -186,4 +188,8 @@ fn a_wiped_majority_founds_nothing_and_strangers_replace_nobody() {
     ]);
     assert_eq!(pods.formed(), id);
     pods.has_account(0);
+
+    (0..3).for_each(|n| pods.wipe(n));
+    (0..3).for_each(|n| pods.start(n, &[]));
+    (0..3).for_each(|n| pods.waits(n, "no listed replica has it"));
 }

@@ -9,6 +9,7 @@ const SHOP: &str = "
 :- replicated(sold/1).
 on(event(_, _, buy(X))) :- reply(early), assertz(sold(X)), findall(Y, sold(Y), Ys), length(Ys, N), reply(nth(N)).
 on(event(_, _, echo(X))) :- reply(X).
+on(event(_, _, unbound)) :- reply(_).
 on(event(_, _, deny(X))) :- assertz(sold(X)), reply(yes), refuse(no(X)).
 on(event(_, _, caught)) :- assertz(sold(a)), catch(refuse(caught), _, true), assertz(sold(b)), reply(yes).
 on(event(_, _, quiet)) :- \\+ transaction((reply(undone), fail)).
@@ -44,7 +45,7 @@ fn a_sender_hears_how_its_event_has_ended_and_a_replay_compares_that() {
     hears(&world, &["quiet"], 0, "handled by shop");
     hears(&world, &["fails"], 1, "the handler of shop failed");
     hears(&world, &["throws"], 1, "oops(1)");
-    hears(&world, &["echo(_)"], 1, "instantiation_error");
+    hears(&world, &["unbound"], 1, "instantiation_error");
     hears(&world, &["other"], 1, "no agent has a clause");
     hears(&world, &["--agent", "shp", "buy(tea)"], 2, "nothing was sent");
     hears(&world, &["--lines", &program], 2, "does not go with --lines");
@@ -139,14 +140,16 @@ on(event(_, _, about(Who, How))) :- call(How, private(Who)).
 on(event(_, _, plain)) :- throw(about(annabel, private(annabel))).
 ";
     let node = world.up_with("crm", program);
-    let requests =
-        ["about(annabel, reply)", "about(annabel, refuse)", "about(annabel, throw)", "plain"]
-            .map(|it| numbered(&node, it));
+    let requests = ["about(annabel, reply)", "about(annabel, refuse)", "about(annabel, throw)"]
+        .map(|it| numbered(&node, it));
     for request in &requests {
         let text = node.post("/v1/broadcast", request)["reply"]["text"].to_string();
         assert!(text.contains("private(annabel)"), "{text}");
     }
-    world.run_ok(["forget", "annabel"]);
+    // No subject seals its dead letter.
+    let text = node.post("/v1/broadcast", &numbered(&node, "plain"))["reply"]["text"].to_string();
+    assert!(text.contains("about …: the values are left out"), "{text}");
+    world.run_ok(["forget", "annabel", "--abandon"]);
     for request in &requests {
         assert_eq!(node.post("/v1/broadcast", request)["reply"]["status"], "unknown");
     }

@@ -53,7 +53,7 @@ fn all_capabilities_work_together_and_every_count_agrees() {
     let program = shop.world(KILLED).program("weighing.pl", &weighing);
     // It asks the catalog of now, so somebody has to accept its facts.
     shop.run(KILLED, &["rebuild", "tally", &program]);
-    let mut swap = shop.command(KILLED, &["rebuild", "accept", "tally"]);
+    let mut swap = shop.command(KILLED, &["rebuild", "accept", "tally", "--yes"]);
     swap.arg("--json");
     let mut swap = Process::start(swap, true);
     shop.sell(RESTORED);

@@ -121,7 +121,7 @@ fn an_optional_column_comes_and_goes_through_rollback_rebuild_and_forget() {
         let third = version(&format!("{second}, done:boolean = false"));
         for _ in 0..2 {
             world.run(["rebuild", "shop", &third, "--swap"]);
-            world.run(["rebuild", "accept", "shop"]);
+            world.run(["rebuild", "accept", "shop", "--yes"]);
             assert_eq!(
                 facts("item/4"),
                 "item(ada,null,1,false). item(bob,null,2,false). item(eve,7,3,false). "
@@ -168,8 +168,10 @@ fn the_fields_of_a_record_keep_their_values_through_restart_rollback_and_rebuild
         world.run_ok(["deploy", "rollback", "map"]);
         assert_eq!(facts(), "route(1,[at(51,2)]).\n");
 
-        let renamed = world.run(["deploy", "--strict", &version("lat:integer, east:integer")]);
+        let east = version("lat:integer, east:integer");
         let told = "stops.lon of route/2 is renamed to stops.east";
+        refused(&world, &["deploy", &east], told);
+        let renamed = world.run(["deploy", "--strict", "--confirm=rename", &east]);
         assert!(renamed.code == 0 && format!("{renamed:?}").contains(told), "{renamed:?}");
         world.run([
             "rebuild",
@@ -177,11 +179,15 @@ fn the_fields_of_a_record_keep_their_values_through_restart_rollback_and_rebuild
             &version("east:integer, up:integer = 0, lat:integer"),
             "--swap",
         ]);
-        world.run(["rebuild", "accept", "map"]);
+        world.run(["rebuild", "accept", "map", "--yes"]);
         assert_eq!(facts(), "route(1,[at(2,0,51)]).\n");
         world.run_ok(["rebuild", "drop", "map"]);
         world.run_ok(["rebuild", "map", &version("up:integer = 0, lat:integer, far:integer")]);
-        refused(&world, &["rebuild", "accept", "map"], "stops[0].up of route(1,[at(2,0,51)]) is 0");
+        refused(
+            &world,
+            &["rebuild", "accept", "map", "--yes"],
+            "stops[0].up of route(1,[at(2,0,51)]) is 0",
+        );
     }
 }
 

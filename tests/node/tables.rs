@@ -111,7 +111,7 @@ fn engines_share_tables_and_calls_keep_their_facts_while_these_are_rewritten() {
             std::fs::read_to_string(format!("/proc/{pid}/maps")).unwrap().contains(".table")
         });
         for (call, first) in [("doc(1, N, _)", 1), ("descending(N, doc(1, N, _))", 397)] {
-            let anew = "retractall(doc(_, _, _)), forall(member(F, [0,100,200,300]), transaction(fill(F)))";
+            let anew = "transaction(retractall(doc(_, _, _))), forall(member(F, [0,100,200,300]), transaction(fill(F)))";
             let goal = format!(
                 "findall(N, {call}, Ns), findall(N, ( {call}, ( N == {first} -> {anew} ; true ) ), Ns), length(Ns, 133)"
             );
@@ -209,7 +209,8 @@ fn an_agent_behind_bulk_writes_gets_all_events_and_what_it_begins_to_watch() {
     let world = World::new();
     let node = world.up_with("a", PROGRAM);
     world.run_ok(["agent", "stop", "a"]);
-    let import = |text: &str| world.run_ok(["import", &world.program("docs.pl", text)]);
+    let import =
+        |text: &str| world.run_ok(["import", "--only-new", &world.program("docs.pl", text)]);
     import("doc(watched, too_early, 0).");
     node.broadcast("note(1)");
     node.broadcast("watch");
@@ -237,7 +238,7 @@ fn the_engine_of_a_rebuild_reads_its_facts_from_tables() {
         let goal = "count_facts(doc(1, _, _), 100), last(0, Ns), once(doc(2, N, _))";
         assert_eq!(node.wait_query("a.rebuild", goal), ["Ns = [297,294], N = 2"]);
         world.run_ok(["transact", "--agent", "a", "retract(doc(2, 2, _))"]);
-        world.run_ok(["rebuild", "accept", "a"]);
+        world.run_ok(["rebuild", "accept", "a", "--yes"]);
         assert_eq!(node.query("a", goal), ["Ns = [297,294], N = 5"]);
     });
 }

@@ -66,7 +66,8 @@ fn sealed_workflows_are_shown_at_their_lines_and_their_waits_stay_theirs() {
         expect(world, "pending", 0, &texts);
         assert_eq!(json_lines(&world.run_ok(["pending", "--json", "of(_)"])).len(), 1);
         expect(world, "workflow list --limit 1", 0, &["1 of 2"]);
-        world.run_ok(["forget", "ann"]);
+        expect(world, "forget ann", 2, &["the workflow of(ann) of shop waits for its agent"]);
+        world.run_ok(["forget", "ann", "--abandon"]);
         expect(world, "workflow list of(_)", 1, &[]);
         assert_eq!(node.space("local")["workflows"]["shop"]["running"], 1);
     });
@@ -117,6 +118,12 @@ fn a_command_succeeds_only_if_it_has_had_its_purpose() {
         verb("cancel b", 0, "cancelling");
         verb("cancel b --now", 0, "error(cancelled)");
 
+        world.run_ok(["transact", "signal_workflow(never, go)"]);
+        wait_for("the signal", || {
+            world.run(["workflow", "show", "never"]).stderr.contains("signals wait")
+        });
+        expect(world, "workflow drop never", 0, &[]);
+        assert!(!world.run(["workflow", "show", "never"]).stderr.contains("signals wait"));
         world.run_ok(["transact", "start_workflow(d, job(4, _), [keep(0)])"]);
         let after = shown(world, "d")["index"].clone();
         verb("drop d", 0, "error(dropped)");

@@ -30,6 +30,8 @@ test('no request fails and none happens twice through a deploy, restarts, a kill
   const allReady = () => Promise.all(URLS.map(ready));
   const command = (/** @type {string[]} */ ...args) => app.synod('--data', 'alpha', ...args);
   const nodes = NAMES.map((_, n) => start(n));
+  await until('alpha answers', () => command('status').then(() => true, () => false));
+  await command('space', 'create', 'todo');
   await allReady();
   await command('deploy', 'todo.pl');
   const tokens = [await command('web', 'jwt', 'ada'), await command('web', 'jwt', 'bob')];

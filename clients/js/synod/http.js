@@ -78,12 +78,13 @@ export class Http {
    * @param {Request} request
    * @param {AbortSignal} [signal]
    */
-  async read({ method, path, body }, signal) {
+  async read(request, signal) {
+    const send = () => this.tasks.within(signal, (signal) => this.send(request, signal));
     try {
-      return await this.request(method, path, body, { signal });
+      return await send();
     } catch (error) {
       if (codeOf(error) !== 'unreachable' || isSilence(error) || this.nodes.areSeveral) throw error;
-      return this.request(method, path, body, { signal });
+      return send();
     }
   }
 
@@ -110,7 +111,7 @@ export class Http {
       const response = await (url ? open(url) : this.#anywhere(request, task.signal, open));
       opened?.();
       for await (const data of this.#stream(asked, response, task.signal, warn)) {
-        const event = request.json ? parse(data) : JSON.parse(data);
+        const event = request.json || request.isExact ? parse(data) : JSON.parse(data);
         this.saw(event.index);
         yield event;
       }
@@ -233,7 +234,7 @@ export class Http {
       if (request.json) throw refusal(text, response.status);
       return text;
     }
-    const answer = request.json ? { ...parse(text), index: Number(response.headers.get('synod-index')) } : JSON.parse(text);
+    const answer = request.json ? { ...parse(text), index: Number(response.headers.get('synod-index')) } : (request.isExact ? parse : JSON.parse)(text);
     this.saw(answer?.index);
     return answer;
   }

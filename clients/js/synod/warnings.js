@@ -8,8 +8,7 @@ import { SynodError } from './errors.js';
 const WARNINGS = [
   ['stale_ms', 'stale', (ms) => `the answer may be stale: the node has followed no leader for ${ms} ms`],
   ['agent_behind', 'agent_behind', () => 'the agent has not handled all events up to min_index'],
-  ['has_written', 'has_written', () => 'the goal has failed, and its writes are kept: use transact'],
-  ['warning', 'variable', String],
+  ['has_written', 'has_written', () => 'the goal has failed, and what its transaction/1 had committed stays'],
 ];
 export const CONNECTED = { code: 'connected', message: 'the node follows a leader again' };
 

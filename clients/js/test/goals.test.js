@@ -128,6 +128,19 @@ test('facts are read as they are', async (t) => {
   assert.equal(await balance(synod, mine), 7);
 });
 
+test('more facts than one answer has all come', async (t) => {
+  const synod = client(t);
+  await synod.transact('fill', bank);
+  for (const [limit, count, isMore] of /** @type {const} */ ([[undefined, 10_050, false], [10_010, 10_010, true], [3, 3, true]])) {
+    const { facts, more } = await synod.facts('row(_)', { limit });
+    assert.deepEqual([facts.length, facts.at(-1)?.args, more], [count, [count], isMore]);
+  }
+});
+
+test('an event with a variable is refused', async (t) => {
+  await assert.rejects(client(t).broadcast('deposit(Ann, 1)'), { code: 'bad_request', message: /Ann is a variable/ });
+});
+
 test('a signal and close end what is under way', async (t) => {
   const synod = client(t);
   const stop = new AbortController();

@@ -41,12 +41,3 @@ test('a node that is cut off and a stale answer are told', async (t) => {
   await count(stale.synod.query('true'));
   assert.deepEqual(stale.codes, ['stale']);
 });
-
-test('an event with an unbound variable is warned of', async (t) => {
-  /** @type {string[]} */
-  const warnings = [];
-  const synod = client(t, { onwarning: ({ message }) => warnings.push(message.split(':')[0]) });
-  await synod.broadcast('seen(Name, _)', { bindings: { Name: 'Ann' } });
-  await synod.broadcast('seen(Ann, 1)');
-  assert.deepEqual(warnings, ['Ann is a variable']);
-});

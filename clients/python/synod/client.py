@@ -169,7 +169,7 @@ class Client(Base):
         min_index: int | None = None,
         local: bool = False,
     ) -> Facts:
-        """Reads the facts that match a pattern. `quote` writes text for it."""
+        """Reads all facts that match a pattern, or the first `limit`. `quote` writes its text."""
         steps = self._operations().facts(
             pattern=pattern, space=space, limit=limit, min_index=min_index, local=local
         )

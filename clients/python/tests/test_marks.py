@@ -62,9 +62,3 @@ class Marks(NodeTest):
         with self.assertLogs("synod") as told:
             self.assertEqual([it.stale_ms for it in client.query("true")], [7])
         self.assertEqual(len(told.output), 1)
-
-    def test_an_event_with_an_unbound_variable_is_warned_of(self) -> None:
-        with self.assertLogs("synod") as told:
-            self.client.broadcast("seen(Name, _)", Name="Ann")
-            self.client.broadcast("seen(Ann, 1)")
-        self.assertIn("Ann is a variable", told.output[0])

@@ -80,6 +80,17 @@ class Reads(NodeTest):
         self.account()
         self.assertTrue(self.client.facts("account(_, _)", limit=1).more)
 
+    def test_more_facts_than_one_answer_has_all_come(self) -> None:
+        self.client.transact("fill", agent="bank")
+        for limit, count, more in [(None, 10_050, False), (10_010, 10_010, True), (3, 3, True)]:
+            facts = self.client.facts("row(_)", limit=limit)
+            self.assertEqual([it.args[0] for it in facts], list(range(1, count + 1)))
+            self.assertEqual(facts.more, more)
+
+    def test_an_event_with_a_variable_is_refused(self) -> None:
+        with self.assertRaisesRegex(synod.SynodError, "Ann is a variable"):
+            self.client.broadcast("deposit(Ann, 1)")
+
     def test_status_names_the_agent(self) -> None:
         self.assertIn("bank", [agent["name"] for agent in self.client.status()["agents"]])
 

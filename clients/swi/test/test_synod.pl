@@ -45,6 +45,10 @@ test(all_facts) :-
     customer(A), customer(B),
     findall(Name, account(Name, _), Names),
     assertion(memberchk(A, Names)), assertion(memberchk(B, Names)).
+test(more_facts_than_one_answer_has, Counts == [10050, 10010]) :-
+    synod_transaction(fill),
+    findall(Count, ( member(Options, [[], [limit(10010)]]),
+                     findall(N, synod_fact(row(N), Options), All), length(All, Count) ), Counts).
 test(answers, all(X-Y == [1-a, 2-a])) :- synod_query((member(X, [1, 2]), Y = a)).
 test(agent, all(X == [1])) :- synod_query(X = 1, [agent(bank)]).
 test(come_as_they_are_found, X == 1) :-

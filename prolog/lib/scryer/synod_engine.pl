@@ -220,6 +220,7 @@ handle_all([Event|Events], Inferences) :-
 
 handle(Event, Inferences, Word) :-
     fresh_tables,
+    synod_counters:begin_run(handler),
     catch(synod_engine:run(Inferences, Event, Result), Ball, Result = threw(Ball)),
     handled(Result, Event, Word),
     (   Word == explain -> explain(Result)
@@ -229,7 +230,7 @@ handle(Event, Inferences, Word) :-
 run(0, Event, Result) :-
     (   Event = '$past_call'(Goal) -> past_call(Goal, Result)
     ;   synod:is_workflow_trigger(Event) -> ( synod:'$workflow'(Event) -> Result = ok ; Result = foreign )
-    ;   dispatch(Event) -> Result = ok
+    ;   synod_system:set_handled_trigger(Event), dispatch(Event) -> Result = ok
     ;   Result = no
     ).
 run(Inferences, Event, Result) :-
@@ -284,14 +285,15 @@ solve(transaction(Goal, Values, Most), Inferences0) :-
     solved_here(Goal),
     synod:least(Most, Inferences0, Inferences),
     synod_program:program_module(Module),
-    synod_counters:begin_goal,
+    synod_counters:begin_run(goal),
     transact(asked, Goal, Module:Goal, Values, Inferences).
 solve(attempt(Work), Inferences) :-
     synod_program:program_module(Module),
-    import_for_goal(Work, Module, Imported),
-    solved_here(Imported),
-    expanded(call, Imported, Module, Goal),
-    solve_expanded(call, Work, synod:transaction(synod_engine:attempted(Work, Goal, Inferences), [fresh]), [], 0).
+    import_for_goal(Work, Module),
+    solved_here(Work),
+    expanded(call, Work, Module, Goal),
+    Attempt = synod:transaction(synod_engine:attempted(Work, Goal, Inferences), [fresh]),
+    solve_expanded(call, Work, Attempt, [], 0).
 solve(_, _) :-
     host_do(goal_end),
     fail.
@@ -309,9 +311,9 @@ solve_typed(IsOutside, Kind, Told, Goal0, Names, Inferences0) :-
         Inferences = Inferences0
     ),
     with_lists(Goal1, Goal2),
-    standard_goal(Goal2, Goal3),
+    standard_goal(Goal2, Goal),
     synod_program:program_module(Module),
-    import_for_goal(Goal3, Module, Goal),
+    import_for_goal(Goal, Module),
     (   Kind == explain ->
         writes_known(Kind, Goal, Module),
         host_do(explain, explain),
@@ -373,7 +375,7 @@ solved_here(Goal) :-
 % Told says how answers are told: as asked, by the values of variables whose names the host knows, or else as Kind says.
 solve(Kind, Told, Goal0, Names, Inferences) :-
     synod_program:program_module(Module),
-    synod_counters:begin_goal,
+    synod_counters:begin_run(goal),
     expanded(Kind, Goal0, Module, Goal),
     (   Kind == transact -> transact(Told, Goal0, Goal, Names, Inferences)
     ;   solve_expanded(Told, Goal0, Goal, Names, Inferences)

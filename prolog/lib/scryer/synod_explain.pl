@@ -72,6 +72,9 @@ written_clause(M, Head, Body, File, Line) :-
     '$module_call'(M, Fact),
     host(line(Whole, From), File-Line).
 
+as_loaded(Written, Goal) :-
+    synod_control:standard_control(Written, Goal, _).
+
 shown_as(_, _) :- fail.
 generated(_, _, _) :- fail.
 

@@ -54,7 +54,7 @@ host_text(Request, Chars) :-
 answer(Answer0, Request, Answer) :-
     (   Answer0 = '@error'(Error) -> throw(Error)
     ;   Answer0 == '@again' -> again(Answer)
-    ;   Answer0 == '@cyclic' -> sure(Request, Answer)
+    ;   Answer0 == '@unsure' -> sure(Request, Answer)
     ;   Answer0 = '@first'(Updates) ->
         before_reply(Updates),
         host('@resume', Answer)
@@ -77,12 +77,42 @@ again(Answer) :-
 read_chars(Chars, Answer) :-
     '$read_from_chars'(Chars, Answer).
 
-% The request contains `...`: either the atom, or what the machine writes for a cycle.
+% The text of the request may stand for two terms. The machine writes a cycle as the atom `...`, a rational as the compound
+% rdiv/2, and the atom of two quotes as the empty atom.
 sure(Request, Answer) :-
-    (   acyclic(Request) ->
-        host_text('@sure'(Request), Chars),
-        replied(Chars, again, Answer)
-    ;   throw(error(representation_error(cyclic_term), synod))
+    (   \+ acyclic(Request) -> throw(error(representation_error(cyclic_term), synod))
+    ;   \+ is_miswritten(Request) -> host_text('@sure'(Request), Chars)
+    ;   rewritten(Request, Rewritten, Kind),
+        ( var(Kind) -> Kind = plain ; true ),
+        host_text('@sure'(Rewritten, Kind), Chars)
+    ),
+    replied(Chars, again, Answer).
+
+is_miswritten(Term) :-
+    (   compound(Term) ->
+        (   Term = [Item|Items] -> ( is_miswritten(Item) -> true ; is_miswritten(Items) )
+        ;   Term =.. Parts, is_miswritten(Parts)
+        )
+    ;   is_two_quotes(Term) -> true
+    ;   rational(Term), \+ integer(Term)
+    ).
+
+% The machine writes the prepared form of this file, too, so the atom itself cannot stand here.
+is_two_quotes(Term) :-
+    atom(Term),
+    '$atom_length'(Term, 2),
+    '$atom_codes'(Term, Codes),
+    Codes == [39,39].
+
+% rewritten(+Term0, -Term, -Kind): Term has a name that the host knows for two quotes. Kind is bound if it has a rational.
+rewritten(Term0, Term, Kind) :-
+    (   compound(Term0) ->
+        (   Term0 = [Item0|Items0] -> Term = [Item|Items], rewritten(Item0, Item, Kind), rewritten(Items0, Items, Kind)
+        ;   Term0 =.. Parts0, rewritten(Parts0, Parts, Kind), Term =.. Parts
+        )
+    ;   is_two_quotes(Term0) -> Term = '@KEY@_quotes'
+    ;   Term = Term0,
+        ( rational(Term), \+ integer(Term) -> Kind = rational ; true )
     ).
 
 % Loads a library whose text the host has, unless the machine has loaded it.

@@ -52,8 +52,8 @@ own_rule(Module, Name/Arity) :-
     synod_program:defines(Module, Name, Arity),
     % These would call what they are given.
     \+ synod_calls:spec(Name, Arity, _),
-    % These are expanded to what libraries have.
-    \+ member(Name/Arity, [assert/1, consult/1, format/2, format/3, listing/1]).
+    % The machine has these, whatever the program says.
+    \+ '$built_in_property'(Name, Arity).
 
 declared_in(File, PI) :-
     synod_program:seen(File, PI).

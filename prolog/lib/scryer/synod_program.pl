@@ -14,6 +14,7 @@ Callers name the module, since an import of a dynamic predicate would not follow
 :- dynamic(used_head/1).        % the argument of each clause of on/1 in a loaded file, such as a program under test
 :- dynamic(used_handler/2).     % File, From: the first clause of on/1 in a file that the program uses
 :- dynamic(replicates/1).       % PI
+:- dynamic(defined/3).          % Name, Arity, Module: it has clauses there, or is declared as dynamic or replicated
 :- dynamic(own/3).              % Name, Arity, Module: in the place of an export of Synod's libraries
 :- dynamic(stub/5).             % Name, Arity, Agent, its name there, File-From: imported by that directive
 :- dynamic(exports/3).          % File, From, PI: declared by exported/1

@@ -14,6 +14,8 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
     take_range/2,           % +Head, +Request: has the host retract facts; fails if it cannot tell which unify
     is_built_in/1,          % +Head: no program can define it
     fresh_tables/0,         % drops the answers of tabled predicates
+    set_handled_trigger/1,  % +Trigger: on/1 is about to be called with it; backtracking undoes this
+    is_handled_trigger/1,   % @Trigger: it unifies with that
     begin_chance/0,         % precedes a part of a run whose clock and random numbers may be recorded
     end_chance/0,           % follows it
     variables/2,            % @Term, -Variables: in the order in which the host finds them
@@ -27,7 +29,7 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
 ]).
 
 :- use_module(library(error)).
-:- use_module(library(iso_ext), [forall/2, setup_call_cleanup/3]).
+:- use_module(library(iso_ext), [bb_b_put/2, bb_get/2, forall/2, setup_call_cleanup/3]).
 :- use_module(library(lists), [append/3, maplist/2, member/2]).
 :- use_module(library(synod_copies), [fact/1]).
 :- use_module(library(synod_host)).
@@ -38,6 +40,13 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
 % This machine asks the host at each draw: see synod_guards.
 begin_chance.
 end_chance.
+
+set_handled_trigger(Trigger) :-
+    bb_b_put(synod_trigger, handled(Trigger)).
+
+is_handled_trigger(Trigger) :-
+    bb_get(synod_trigger, Known),
+    \+ Known \= handled(Trigger).
 
 is_replicated(Name, Arity) :-
     synod_program:replicated_pi(Name, Arity).

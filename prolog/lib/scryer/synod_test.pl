@@ -29,8 +29,8 @@ in_workflows(Goal) :-
 
 % The loader has not seen a goal that stands in data.
 test_goal(Goal, user:Expanded) :-
-    synod_imports:import_for_goal(Goal, user, Imported),
-    synod_control:expanded_goal(Imported, user, Expanded).
+    synod_imports:import_for_goal(Goal, user),
+    synod_control:expanded_goal(Goal, user, Expanded).
 
 dynamic_version(Changes) :-
     host(store_changes, Changes).

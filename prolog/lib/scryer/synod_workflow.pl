@@ -12,8 +12,8 @@ call_goal(Stored, Goal) :-
         ( synod_program:seen(_, Name/Arity) ; synod_program:replicated_pi(Name, Arity) ),
         \+ synod_calls:spec(Name, Arity, _) ->
         Expanded = Goal
-    ;   synod_imports:import_for_goal(Goal, Module, Imported),
-        synod_control:expanded_goal(Imported, Module, Expanded)
+    ;   synod_imports:import_for_goal(Goal, Module),
+        synod_control:expanded_goal(Goal, Module, Expanded)
     ),
     Qualified = Module:Expanded,
     call(Qualified).

@@ -112,6 +112,7 @@ serve(Role, Inferences) :-
 
 handle(Event, Inferences, Word) :-
     abolish_all_tables,
+    synod_counters:begin_run(handler),
     catch(run(Inferences, Event, Result), Ball, Result = threw(Ball)),
     end_chance,
     handled(Result, Event, Word),
@@ -129,7 +130,7 @@ run(Inferences, '$past_call'(Goal), Result) :-
 run(Inferences, Event, Result) :-
     begin_chance,
     (   synod:is_workflow_trigger(Event) -> ( limited(Inferences, synod:'$workflow'(Event)) -> Result = ok ; Result = foreign )
-    ;   limited(Inferences, dispatch(Event)) -> Result = ok
+    ;   synod_system:set_handled_trigger(Event), limited(Inferences, dispatch(Event)) -> Result = ok
     ;   Result = no
     ).
 

@@ -54,6 +54,8 @@ matching_rule(M, Head, throw(error(existence_error(matching_rule, Goal), _)), Re
     nth_clause(M:Head, 1, Reference),
     (   M == user -> Goal = Head ; Goal = M:Head ).
 
+as_loaded(Goal, Goal).
+
 % library(clpfd) puts cases for integers before each constraint.
 shown_as((Cases ; Else), Constraint) :-
     is_arithmetic((Cases ; Else)),

@@ -125,7 +125,7 @@ writes_known(Kind, Module, Goal) :-
 % Succeeds in the process that solves the goal: a forked child, if the goal may leave something. At a toplevel it is to stay.
 solved_here(Role, Module, Goal) :-
     ( Role == toplevel -> true ; in_own_process(Module, Goal) ),
-    synod_counters:begin_goal.
+    synod_counters:begin_run(goal).
 
 in_own_process(Module, Goal) :-
     (   may_change(Module, Goal) ->

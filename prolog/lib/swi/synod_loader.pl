@@ -201,6 +201,13 @@ system:term_expansion((:- Directive), Clauses) :-
     directive(Directive, Module, Clauses).
 system:term_expansion(end_of_file, Clauses) :-
     imported_clauses(Clauses).
+system:term_expansion(Clause, [Undoing, Clause]) :-
+    ( Clause = (on(Trigger) :- _) ; Clause = on(Trigger) ),
+    synod_program:uses_synod,
+    in_program(Module),
+    current_predicate(Module:on/1),
+    \+ \+ ( clause(Module:on(Trigger), Earlier), Earlier \== true ),
+    synod:undoing_clause(Trigger, Undoing).
 system:term_expansion(Clause, []) :-
     is_check,
     refuse_foreign(Clause).

@@ -31,6 +31,19 @@ with_problems(Goal) :-
 taken(warning, Term, _) :-
     is_expected(Term),
     !.
+% A test may stand in for a predicate of its program, and handlers in another file have a warning of their own.
+taken(warning, redefined_procedure(static, Qualified), _) :-
+    synod_program:loading(_),
+    \+ module_property(synod_test, file(_)),
+    strip_module(Qualified, _, Name/Arity),
+    Name/Arity \== on/1,
+    prolog_load_context(module, Module),
+    functor(Head, Name, Arity),
+    predicate_property(Module:Head, file(Other)),
+    is_own_file(Other),
+    !,
+    place(Place),
+    problem(error, Place, defined_twice(Name, Arity, Other)).
 taken(Kind, Term, Lines) :-
     memberchk(Kind, [error, warning]),
     % What a running program reports is for its log, and what it silences is for nobody.

@@ -3,7 +3,8 @@
 :- module(synod_system, [
     host/2, host_do/1, fact/1, is_replicated/2, is_built_in/1, fresh_tables/0, variables/2, post_residual/1, formatted/3,
     must_be/2, domain_error/3, instantiation_error/1, type_error/3, append/3, maplist/2, member/2,
-    take_once/1, take_range/2, is_matched_by_host/1, begin_chance/0, end_chance/0, workflows/1
+    take_once/1, take_range/2, is_matched_by_host/1, begin_chance/0, end_chance/0, workflows/1,
+    set_handled_trigger/1, is_handled_trigger/1
 ]).
 
 :- use_module(library(apply), [maplist/2]).
@@ -12,6 +13,13 @@
 :- use_module(library(synod_facts), [fact/1, is_matched_by_host/1, is_replicated/2, take/1, take_range/2]).
 :- use_module(library(synod_host)).
 :- use_module(library(error), []).
+
+set_handled_trigger(Trigger) :-
+    b_setval('$synod_trigger', handled(Trigger)).
+
+is_handled_trigger(Trigger) :-
+    nb_current('$synod_trigger', Known),
+    \+ Known \= handled(Trigger).
 
 take_once(Head) :-
     ignore(take(Head)).

@@ -20,7 +20,7 @@
 %
 % Why comes from the last attempt: `response(Status, Headers, Body)`, `timeout`, the thrown term, or `failed`. It is
 % `cancelled` after `synod pending --cancel`, and `too_large` for an oversized result. An `error(Why)` that matches no
-% clause of `on/1` counts as a failed handler.
+% clause of `on/1` becomes a [dead letter](#dead-letters).
 %
 % | option | default | meaning |
 % |---|---|---|
@@ -30,14 +30,17 @@
 % | `concurrency(N)` | 100; goals 8 | how many activities run at once among those whose keys have the same name and arity; keys that are atoms, numbers or strings all count together |
 % | `rate(N)` | none | attempts a second, evenly spaced; 0.5 is one in 2 s. On a node, requests with the same host and N share the rate. Goals share it if their keys have the same name and arity |
 % | `retry_on(Statuses)` | see above | the HTTP statuses to retry, such as `[409, 429, 503]` |
-% | `commit(When)` | `result`, if possible | with `result`, a goal is one transaction, which commits with its result. With `each`, its writes commit one by one, and stay if the attempt fails. Without the option, a goal that writes too much for one transaction, or calls `linearizable/1` after a write, runs again as with `each` |
+% | `commit(When)` | `result` | with `result`, a goal is one transaction, which commits with its result. With `each`, its writes commit one by one, and stay if the attempt fails. Use `each` for a goal that writes too much for one transaction |
+% | `replace(true)` | `false` | cancels other Work under this Key, as `cancel_activity/1` does. Use it where only the newest counts |
 %
 % - **Work runs at least once, so make it idempotent.** A timed-out attempt may have taken effect, and a node crash
 %   repeats the attempt even with `retries(0)`. All attempts of an HTTP activity send the same `Idempotency-Key`.
 % - After a conflict, a goal runs again without repeating its calls to other agents and systems: it gets their earlier
-%   replies, of which 4,096 are kept. With `commit(result)`, it can call `linearizable/1` only before its first write.
-% - Key is ground and unique per agent. Starting a pending activity again does nothing; different Work or Options
-%   replace it. It stays pending until its result is handled, and the result's handler can start it again. It also stays
+%   replies, of which 4,096 are kept. If it would now send another HTTP request in place of one with an effect, such as a
+%   POST, the attempt fails. Without `commit(each)`, it can call `linearizable/1` only before its first write.
+% - Key is ground, and belongs to the agent. Starting pending Work under its Key again does nothing, even with other
+%   Options. Different Work waits until the earlier activities with that Key have ended, and gets a result of its own.
+% - An activity stays pending until its result is handled, and the result's handler can start it again. It also stays
 %   pending while an `ok` result is a dead letter.
 % - After a 429, the node pauses all requests to that host for the `Retry-After`, up to a minute. If two different
 %   requests get a 429 within 5 s, it also lowers the rate of requests until the host accepts them.
@@ -51,7 +54,7 @@ start_activity(Key, Work, Options) :- host_do(start_activity(Key, Work, Options)
 
 %% cancel_activity(+Key) is det.
 %
-% Cancels any activity with this Key, if the transaction commits. A running attempt is aborted, but may have taken
+% Cancels all activities with this Key, if the transaction commits. A running attempt is aborted, but may have taken
 % effect. A result that is already in the log is still handled.
 %
 % ```

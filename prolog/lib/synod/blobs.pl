@@ -2,8 +2,8 @@
 
 %% blob(+File, -Hash) is det.
 %
-% Copies File into the node's [blob store](../guides/files.md#blobs), where members of the space can fetch it. Hash is
-% its BLAKE3 hash, a string of 64 hex digits. The blob is kept while a fact contains that string.
+% Copies File into the node's [blob store](../guides/files.md#blobs), and waits until most voters have it on disk. Hash is
+% its BLAKE3 hash, a string of 64 hex digits. Each member keeps the blob while a fact contains that string.
 %
 % ```
 % :- replicated(report/1).

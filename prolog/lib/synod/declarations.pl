@@ -32,7 +32,7 @@
 % | `needs([http("api.example.com"), secret(pay)])` | Lists the permissions without which a node [does not run the agent](../operating/deploy.md#grant-permissions): `http(Host)`, `secret(Name)`, `read(Folder)`, `write(Folder)`, `pack(Name)`, `multicast(Group)`, `net`, `no_sandbox`. Without this option, the agent needs the permissions that it last ran with. |
 % | `record(all)` | Stores with each commit the inputs of calls, and [the times, random numbers and responses](../concepts/recording.md) that handlers and calls have used, so that replays, traces and rebuilds repeat them exactly. |
 % | `record(true)` | Logs every trigger and everything the agent sends, so that replays include messages and timers. It can be combined with `record(all)`. |
-% | `letters(errors)` | Keeps events whose handlers fail or throw as [dead letters](#dead-letters). |
+% | `letters(errors)` | Also keeps events whose handlers fail as [dead letters](#dead-letters), and pauses after 100 in a row. |
 % | `events([registered/3+subject(1)])` | Declares the subject of events, as in `replicated/1`. |
 % | `batch(N)` | Commits at most N events (1 to 256) per transaction; each still succeeds or fails alone. Without it, batches hold up to 256, or 4,096 if commits are slow. `batch(1)` is much slower, but logs each event's changes separately. Setting N also batches handlers that call other agents, so a conflict in the batch repeats their calls. |
 % | `autoload(false)` | Requires explicit imports. |

@@ -3,12 +3,12 @@
 %% broadcast(+Term) is det.
 %
 % Appends the event Term to the log when the transaction commits. Every agent of the space, including this one, receives
-% `on(event(Position, From, Term))`.
+% `on(event(Position, From, Term))`. Term must have no variables, which a handler would match with anything.
 %
 % ```
 % ?- broadcast(open(dora)).
 %    true.
-% ?- broadcast(_).
+% ?- broadcast(open(Dora)).
 %    error(instantiation_error,broadcast/1).
 % ```
 broadcast(Term) :-

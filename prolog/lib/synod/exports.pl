@@ -32,7 +32,7 @@
 % | `to(webhook(Scheme, Secret))` | allows [webhooks](../guides/webhooks.md) signed with that secret; Scheme is `github`, `stripe` or `standard`; each export needs its own secret |
 % | `to(anyone)` | allows every node on the network; without a signature, it may leave any argument unbound |
 % | `time(Seconds)`, `inferences(N)`, `memory(Bytes)` | throws if the goal exceeds this time per answer, this number of inferences, or this memory of its engine |
-% | `answers(N)` | stops after N answers |
+% | `answers(N)` | throws `resource_error(answer_count)` in the place of answer N + 1; a typed call gets `too_large` |
 % | `writes` | requires a transaction (`synod transact`), and answers only after a commit |
 % | `result(Name)` | with `writes`: names the typed export whose answer a caller can [wait for](../guides/rpc.md#wait-for-a-result) |
 %

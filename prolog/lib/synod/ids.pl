@@ -10,9 +10,9 @@
 % on(event(_, _, add(Title))) :- new_id(Id), broadcast(added(Id, Title)).
 % ```
 %
-% Ids have gaps, and ascend only roughly: to sort by age, store `event_time/1`. They are easy to guess, and can collide
-% with ids in facts that you import from another space. After a restore or a recovery, they continue from about 1.8 ×
-% 10¹⁵, so that the ids of lost writes are not used again. In each test of `synod test`, they count from 1.
+% Ids have gaps, and ascend only roughly: to sort by age, store `event_time/1`. They are easy to guess. They pass over
+% the integers in facts that `synod import` has added before. After a restore or a recovery, they continue from about
+% 1.8 × 10¹⁵, so that the ids of lost writes are not used again. In each test of `synod test`, they count from 1.
 %
 % Errors: `permission_error(create, id, Where)` while the program loads, in `on(engine)`, and in read-only goals.
 new_id(Id) :-

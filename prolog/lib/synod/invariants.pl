@@ -42,5 +42,5 @@
 % Errors: `error(invariant_violated(Name), _)`, with Name bound by the solution;
 % `error(invariant_undecided(Name, Why), _)` if the check throws or exceeds a limit, or a new fact is not ground. Why is
 % `undecidable(What)` if the result would depend on the engine's version or on memory addresses, as when Goal compares
-% two variables or two dicts. A handler that violates an invariant counts as having thrown.
+% two variables or two dicts. A handler that violates an invariant writes nothing, and makes a [dead letter](#dead-letters).
 /* The host compiles and checks invariants, so this file has no clauses. */

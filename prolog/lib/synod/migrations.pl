@@ -7,7 +7,8 @@
 % `:- migration(currencies, account/2, account/3).`, write `currencies(account(A, N), account(A, eur, N)).`
 %
 % A [migration](../guides/migrations.md) runs once per space, atomically, before any handler. If the rule fails, throws
-% or has different solutions for a fact, nothing changes and the program is refused.
+% or has different solutions for a fact, nothing changes and the program is refused. So is a program that has another
+% rule or To for a migration that its space has applied.
 
 declare_migration(Module, Name, From, To) :-
     must_be_bound(Name, migration/3),

@@ -21,29 +21,43 @@ regardless of module. Declare them in each module that uses them.
 
 1. **A handler is a transaction.** It sees a snapshot of the facts plus its own writes. If something it read changes
    before it commits, it is retried. A client's transaction, a workflow's step and an activity's goal work in the same
-   way. In a query, each write commits separately unless you use `transaction/1`. Calls to other agents are outside the
-   transaction: see `remote/3`.
-2. **A handler that fails or throws writes nothing.** Its event is logged and skipped, or becomes a
-   [dead letter](#dead-letters).
+   way, and so does a [query that writes](#queries-that-write). Calls to other agents are outside the transaction: see
+   `remote/3`.
+2. **A handler that fails or throws writes nothing.** After an error, its event becomes a [dead letter](#dead-letters).
+   A failure means that the program does not want the event, which is skipped.
 3. **Side effects follow the commit.** Output, `publish/2`, `send/2` and timers take effect once, for the committed run.
    They are lost if the node crashes in between. Of a handler that fails or refuses, only the output is kept.
 4. **Keep durable state in facts.** Dynamic predicates and global variables are lost when the node replaces the engine
    process, which it does from time to time. Take ids from `new_id/1`: counters in `gensym/2`, `flag/3` or global
-   variables start again in each engine. Loading warns of such counters, and a goal that would store an id a second time
-   throws `permission_error(store, repeated_id, Id)`. A handler gets no such error, and stores the duplicate.
+   variables start again in each engine. Loading warns of such counters, and a goal or handler that would store an id a second
+   time throws `permission_error(store, repeated_id, Id)`.
 5. **Goals run in separate engines.** *Goals* are queries, client transactions, calls from other agents and tests. They
    use the handlers' program, but see only those dynamic clauses that directives and `on(engine)` assert. Their changes
    to local state are discarded, also before a client transaction is retried. On Scryer, `transaction/1` does not roll
    back local state. A *read-only goal* is a live goal, a goal in `as_of/2`, or one whose caller may not write.
 6. **A reload takes effect between two events.** Use `synod agent reload NAME` or `synod run --watch`. No event is lost
-   or handled twice. Timers, watches, subscriptions and queued messages are kept, and `on(start)` does not run again. If
+   or handled twice. Timers, watches, subscriptions and queued messages are kept. If
    the new program does not load, the old one keeps running. A replaced or crashed engine also loads the current file.
+   `on(start)` runs again if a reload or a deployment changes it, or anything that it calls in the program's own files.
+   The timers, watches and subscriptions that it begins then replace those of the previous `on(start)`.
+
+### Queries that write
+
+A query, a goal at the toplevel and a call from another agent are one transaction from their first write on, which includes
+what they have read before. The caller gets the answers after the commit. If the goal fails or throws, nothing is written.
+
+- After a conflict the goal runs again. It throws `conflict(Keys)` instead if it has already called another agent or system, had an
+  effect, or sent answers.
+- Writes after the last answer, in the search for another one, are undone.
+- A caller that asks for each answer or page, as the toplevel and another agent do, commits one transaction for each.
+- `transaction/1` before the first other write commits by itself, and stays if the goal fails later. Use it to split a large job.
+- After the first write, `linearizable/1` and `as_of/2` throw, as in any transaction.
 
 ### Triggers
 
 | `on(Trigger)` | called when | delivery |
 |---|---|---|
-| `start` | the agent starts, also after a restart of the agent or its node | at each start |
+| `start` | the agent starts, also after a restart of the agent or its node, or a new version changes this handler | at each start |
 | `engine` | a new engine has loaded the program; the handler cannot write facts | once in each engine; engines for goals drop its output and effects |
 | `event(Index-N, From, Term)` | Term was broadcast or scheduled | in order, exactly once |
 | `activity(Key, Result)` | an activity of this agent ends; see `start_activity/3` | in order, exactly once |
@@ -61,8 +75,8 @@ regardless of module. Declare them in each module that uses them.
 | `datagram(Index-N, Group, From, bytes(Bs))` | older: bytes, with `--order` | in order, exactly once |
 | `gap(From, To)` | retention removed log entries From to To before the agent handled them | in order |
 
-- A trigger is one call of `on/1`: only the first clause that succeeds counts. Writes of an earlier clause that failed
-  are kept, unless its body is a `transaction/1`.
+- A trigger is one call of `on/1`: only the first clause that succeeds counts. The writes and effects of an earlier
+  clause that failed are undone.
 - Define `on/1` in the program's main file, or in a file that it includes with `include/1`.
 - A new agent receives the events that are committed after its `synod run` or `synod deploy` began. `synod run --from`
   includes earlier ones. A stopped agent resumes where it stopped.
@@ -104,24 +118,27 @@ run differs (the handler uses the clock, random numbers or local state), writes 
 
 ### Dead letters
 
-A dead letter is an event that the agent has set aside in order to continue. `synod agent letters NAME` lists dead
-letters, retries them exactly once (`--retry`) or drops them (`--drop`). An event becomes one if its handler:
+A dead letter is an event that the agent has set aside in order to continue. The space keeps it until you retry or drop it.
+`synod agent letters NAME` lists dead letters, retries them exactly once (`--retry`) or drops them (`--drop`): by position, with
+`--all`, or with `--matching PATTERN`. An event, an ordered datagram, a watched change, an activity's result or a timer becomes one
+if its handler:
 
+- throws, except by `refuse/1`;
+- violates an invariant, unless the event was sent with a wait for its result, which is then `refused`;
 - crashes three engines, or exceeds a limit even when it is the only event in its transaction;
 - calls other agents and keeps conflicting for 5 s;
-- fails or throws after another agent was missing, unreachable or timed out, as during a failover;
-- fails or throws after `http_request/3` has thrown an error;
-- calls a predicate that another agent does not export, or that a new version of a published module has removed;
-- fails or throws at all, if the agent has `:- agent(letters(errors))` or `synod run --letters errors`.
+- fails after another agent was missing, unreachable or timed out, or after `http_request/3` has thrown an error;
+- fails or violates an invariant at all, if the agent has `:- agent(letters(errors))` or `synod run --letters errors`.
 
-Events that match no clause head are ignored, except scheduled events and results of activities that were pending when a
-new program removed their clause: those become dead letters. A retried dead letter that matches nothing stays queued.
+`start` and `gap/2` become dead letters if their handler throws, crashes or exceeds a limit.
 
-With `letters(errors)`, the agent pauses after 100 consecutive failures or when its queue is full (1,024 dead letters or
-4 MiB), and `synod status --ready` fails. `synod run --pause-after N` sets the count for any agent; 0 never pauses. Fix
-the program and run `synod agent reload NAME`: the agent retries its dead letters in order, then resumes. These retries
-continue after a node restart; after a failover, use `--retry`. A restart or a failover also ends a pause, and resets
-the count of failures.
+Events that match no clause head are ignored. The exceptions become dead letters: the error of an activity, and the events and
+results that were pending when a new program removed their clause. A retried dead letter that matches nothing stays queued.
+
+With `letters(errors)`, the agent also pauses after 100 consecutive failures, and `synod status --ready` fails.
+`synod run --pause-after N` sets the count for any agent; 0 never pauses. Fix the program and run `synod agent reload NAME`:
+an agent with `letters(errors)` retries its dead letters in order, then resumes. These retries continue after a node restart;
+after a failover, use `--retry`. A restart or a failover also ends a pause, and resets the count of failures.
 
 **A retried event is handled after later events.** If the latest event must win, store its position in the fact and
 compare, or [rebuild](../guides/history.md) the agent.
@@ -142,15 +159,21 @@ not replicated.
 This section applies to Scryer. SWI-Prolog programs run unchanged on the [SWI-Prolog engine](../concepts/engines.md).
 
 Undefined predicates are autoloaded from Scryer's libraries, unless you set `:- agent(autoload(false)).` Import
-`library(clpz)` and the libraries for files, processes and networking explicitly. A module's own predicates override
-those of any library, except `format/2,3`: give yours another name. Call an overridden predicate of Synod
-as `synod:Goal` or `synod_test:Goal`.
+`library(clpz)` and the libraries for files, processes and networking explicitly.
 
-[`library(swi)`](#libraryswi) is autoloaded, with a note, if the program calls a predicate that only it has, calls a
-predicate in a way that only SWI-Prolog allows (`format/2` with an atom as its format), or calls `format/2` without
-importing `library(synod)`. **That changes the dialect**, even if the call never runs: `4/2` is 2 instead of 2.0, and
-numbers sort by value instead of floats before integers. To silence the note, choose the dialect: import
-`library(swi)` for SWI-Prolog's, or `library(format)` or `library(dcgs)` for Scryer's.
+In each module a name means, whatever the order of directives: the module's own predicate, also a dynamic or replicated
+one; else one that it imports from the program's files; else a library's. Call an overridden predicate of Synod as
+`synod:Goal` or `synod_test:Goal`. A program is refused if it defines a built-in predicate, or if two files of one module
+have clauses for a predicate that is not `multifile`.
+
+**Only a directive chooses the dialect.** With `:- use_module(library(swi)).`, `4/2` is 2 instead of 2.0, numbers sort by
+value instead of floats before integers, and `write/1` prints strings as text. Without it:
+
+- The predicates that only [`library(swi)`](#libraryswi) has are autoloaded, and change no other goal. They order numbers by
+  value, and write `[a,b]` as the text `ab`, since that is the same term as `"ab"`.
+- That library also solves a goal that only SWI-Prolog allows as it is written: `format/2,3` with an atom as its format, an
+  argument that is no list, or a text as its output; `between/3` up to `inf`; `char_type/2` with a type such as `space`;
+  and arithmetic with a function such as `random/1` or `integer/1`. Goals that are built at run time are Scryer's.
 
 Scryer accepts these forms of SWI-Prolog: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [file].`, `include/1`,
 `ensure_loaded/1`, `initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, multi-line quoted text, back-quoted

@@ -50,9 +50,10 @@ declare_schedule(When, Term) :- host_do(declare_schedule(When, Term)).
 % - A Pattern has five fields: minute, hour, day, month and weekday. With six, the **first** field gives the seconds, so
 %   `"0 9 * * * *"` fires hourly. Synod warns of six fields when it loads the program, or in the agent's log and in
 %   `synod test` if the pattern is computed.
-% - A new schedule for the same Term replaces the old one. Repeating the same `every` or `cron` is idempotent. If one
-%   agent replaces the schedule of another, both log a warning.
-% - `on(start)` does not run in a deployment or a reload, so declare a program's recurring work with `:- schedule/2`.
+% - An agent has one schedule for each Term, so a new one moves it. Repeating the same `every` or `cron` is idempotent.
+% - The schedules of other agents stay. Every agent gets the events of all of them, as it gets a broadcast, so use a Term
+%   of your own for work of your own. Schedules of one Term with the same rule or time give one event.
+% - A schedule stays when a new version no longer sets it, so declare a program's recurring work with `:- schedule/2`.
 % - After downtime of the space, overdue events fire in time order. Missed occurrences of a recurring schedule become
 %   **one** event. If only the agent is stopped, each occurrence is logged and handled later.
 % - A time that daylight saving skips fires at the end of the gap, and a time that occurs twice fires only the first
@@ -64,8 +65,9 @@ schedule_event(When, Term) :- host_do(schedule_event(When, Term)).
 
 %% cancel_event(+Term) is det.
 %
-% Cancels any schedule for the ground Term, if the transaction commits. An event that is already in the log is still
-% handled, also when a schedule is replaced. So a deadline's handler should check that the deadline still applies.
+% Cancels this agent's schedule for the ground Term, if the transaction commits. If it has none, the call cancels those of
+% other agents. An event that is already in the log is still handled, also when a schedule is replaced. So a deadline's
+% handler should check that the deadline still applies.
 %
 % ```
 % ?- cancel_event(expired(17)).

@@ -3,8 +3,8 @@
 %% transaction(:Goal) is semidet.
 %
 % Runs `once(Goal)` as one transaction, and retries it on a conflict. Goal sees its own writes, and backtracking does
-% not undo them. If Goal fails or throws, all its writes are rolled back. Inside a handler or another transaction, this
-% is a savepoint.
+% not undo them. If Goal fails or throws, all its writes are rolled back. Inside a handler or another transaction, and in a
+% query that has written, this is a savepoint.
 %
 % ```
 % ?- transaction(( retract(account(alice, X)), X >= 30, Y is X-30, assertz(account(alice, Y)) )).
@@ -81,6 +81,22 @@ undo_and_throw(Level, Ball) :-
 undo_from(Level) :-
     host_do(rollback(Level)),
     fresh_tables.
+
+% A clause of on/1 that fails leaves nothing for the next. Neither engine has a hook between clauses, so its loader puts this one
+% between those whose heads overlap.
+undoing_clause(Trigger, (on(Trigger) :- synod:clause_failed(Trigger), fail)).
+
+% A handler may call on/1 as an ordinary predicate.
+clause_failed(Trigger) :-
+    (   is_handled_trigger(Trigger), host(clause_failed, true) -> fresh_tables
+    ;   true
+    ).
+
+is_undoing(Body) :-
+    nonvar(Body),
+    (   Body = (A, B) -> ( is_undoing(A) -> true ; is_undoing(B) )
+    ;   Body = Module:Goal -> Module == synod, nonvar(Goal), Goal = clause_failed(_)
+    ).
 
 %% linearizable(:Goal) is nondet.
 %

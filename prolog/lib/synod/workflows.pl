@@ -17,12 +17,14 @@ must_be_workflow(PI) :-
 
 %% start_workflow(+Key, +Goal) is det.
 %
-% Runs Goal as a workflow of this agent, if the transaction commits. Key is ground. The call starts nothing while a
-% workflow with that Key runs. If the same transaction also signals Key, the running workflow gets that signal; if it
+% Runs Goal as a workflow of this agent, if the transaction commits. Key is ground. While a workflow with that Key runs, the
+% same Goal starts nothing, and another Goal is an error. To replace a workflow, call `cancel_workflow/1` first: Goal then
+% starts when the old one has ended. If the same transaction also signals Key, the running workflow gets that signal; if it
 % ends without taking the signal, a new one starts with Goal. The end arrives once, as `on(workflow(Key, ok(Goal)))` or
 % `on(workflow(Key, error(Why)))`. Why is `failed`, `cancelled`, `dropped` or the thrown term.
 %
-% Errors: `existence_error(workflow, PI)` unless `:- workflow/1` declares the predicate; `domain_error(workflow_key, Key)`
+% Errors: `permission_error(start, workflow, Key)` if another goal has the Key;
+% `existence_error(workflow, PI)` unless `:- workflow/1` declares the predicate; `domain_error(workflow_key, Key)`
 % if Key and Goal name more than one [subject](../guides/workflows.md#personal-data), or Goal names one that Key does
 % not; `resource_error(workflow_goal_size)` if Goal is [too large](limits.md#workflows).
 start_workflow(Key, Goal) :- start_workflow(Key, Goal, []).
@@ -34,23 +36,24 @@ start_workflow(Key, Goal) :- start_workflow(Key, Goal, []).
 % | option | meaning |
 % |---|---|
 % | `keep(Seconds)` | how long the result and the timeline are kept after the end; default a day |
-% | `reuse(false)` | starts nothing while the result of an earlier run with this Key is kept |
-% | `started(Is)` | unifies Is with `true` or `false`. With `started(true)`, the call fails unless it starts the workflow |
+% | `reuse(false)` | starts nothing while the result of an earlier run with this Key is kept; another Goal is an error then, too |
+% | `started(Is)` | unifies Is with `true` or `false`. A Key that is in use gives `false`, whatever its goal. With `started(true)`, the call fails unless it starts the workflow |
 % | `child(true)` | when a workflow starts another: the child is cancelled if its parent is cancelled or ends with an error |
 start_workflow(Key, Goal, Options) :- workflows(start(Key, Goal, Options)).
 
 %% signal_workflow(+Key, +Term) is det.
 %
-% Sends Term to a workflow, if the transaction commits. A signal is kept until an `await_signal/2` takes it, and for a day
-% if the workflow has not been started. A signal that is never taken is kept as long as the workflow's result: see
-% `workflow_signals/2`.
+% Sends Term to a workflow, if the transaction commits. A signal is kept until an `await_signal/2` takes it. If the workflow
+% has not been started after a day, the agent gets a dead letter, and the signal stays. A signal that is never taken is kept as
+% long as the workflow's result: see `workflow_signals/2`.
 signal_workflow(Key, Term) :- workflows(signal(Key, Term)).
 
 %% cancel_workflow(+Key) is det.
 %
 % Stops a workflow, runs its compensations, and ends it with `error(cancelled)`, if the transaction commits. Running
 % activities finish first, so that the `compensate/1` that follows each is reached. Activities that have not begun are
-% withdrawn. The call does nothing if there is no such workflow, or if it is compensating or has ended. A workflow that
+% withdrawn. A start that waits for the workflow's end is withdrawn, too. Beyond that, the call does nothing if there is no
+% such workflow, or if it is compensating or has ended. A workflow that
 % is [parked](../guides/workflows.md#bugs-and-deployments) after an activity stays parked until you resume it.
 cancel_workflow(Key) :- workflows(command(Key, cancel)).
 
@@ -100,7 +103,8 @@ await_until(_, _) :- cannot_wait(await_until/2).
 % Waits for the end of another workflow of this agent. Result is `ok(Goal)` or `error(Why)`.
 %
 % Errors: `existence_error(workflow, Key)` unless that workflow runs or its result is kept;
-% `domain_error(workflow_key, Key)` unless the keys of both workflows name the same subject, or none.
+% `domain_error(workflow_key, Key)` unless the keys of both workflows name the same subject, or none;
+% `permission_error(wait, cycle, Key)` if that workflow waits for this one, directly or through others, so that neither could end.
 await_workflow(_, _) :- cannot_wait(await_workflow/2).
 
 %% await_all(+Goals) is semidet.
@@ -112,15 +116,16 @@ await_all(_) :- cannot_wait(await_all/1).
 %% await_first(+Goals) is semidet.
 %
 % Runs a list of goals concurrently until one succeeds or throws, and then succeeds or throws like that goal. Fails if
-% all fail. The others are abandoned at once, and their activities cancelled as by `cancel_activity/1`. The exception is
-% a goal that is parked after an activity: it has yet to reach its `compensate/1`, so `await_first/1` waits until you
-% resume it.
+% all fail. Each goal that does not succeed is stopped, and its compensations run, while the workflow goes on. Its running
+% activity finishes first if `compensate/1` may follow, and is otherwise cancelled as by `cancel_activity/1`. The workflow
+% ends only when all these goals are undone.
 await_first(_) :- cannot_wait(await_first/1).
 
 %% compensate(+Goal) is det.
 %
-% Registers Goal, to be run if the workflow later fails, throws or is cancelled. Compensations run in reverse order, and
-% may wait. Like a wait, this call ends a step: the writes before it stay, and choice points are
+% Registers Goal, to be run if the workflow later fails, throws or is cancelled, or if this goal of `await_first/1` loses.
+% Compensations run in reverse order, and may wait.
+% Like a wait, this call ends a step: the writes before it stay, and choice points are
 % [discarded](../guides/workflows.md#choices). Within a compensation, Goal is ignored.
 compensate(_) :- cannot_wait(compensate/1).
 

@@ -29,6 +29,8 @@ current_items(Old, Cursor, Commit, Recurred, Items) :-
 current_item(Entries, Old, Cursor, Commit, Recurred, Item) :-
     member(entry(Number, Due, Rule, What), Entries),
     ( is_condition(What) -> arg(2, What, Goal), \+ \+ in_workflows(holds(Goal)) ; true ),
+    % Activities with one key take turns.
+    \+ ( What = activity(Key, _), member(entry(Earlier, _, _, activity(Key, _)), Entries), Earlier < Number ),
     Item = item(Due-Number, Rule, Known, Tag, From, live),
     (   member(Item, Old) -> true
     ;   Known = What,

@@ -43,7 +43,7 @@ next_wake(Event, Trigger) :-
 % The activity by which a workflow waits in await_until/2.
 is_condition(activity('$workflow'(_, _, '$until'(_, _)), _)).
 
-% A test keeps results, however much time it lets pass. Signals for a workflow that never starts do expire.
+% A test keeps results, however much time it lets pass. Signals for a workflow that never starts do make their error after a day.
 drops_result('$workflow'(_, Key, expire)) :-
     in_workflows(first(Key, run, _)).
 

@@ -93,7 +93,7 @@ kept_step(Level, At, Outcome, k(Answer, Outcome, Rest), Then) :-
 % A step of a branch that is being stopped counts only if it may lead to a compensation.
 settle(done(Answer), At, ended(At, Answer)) :-
     At = at(Key, Id, _, Phase, _, _),
-    (   Id = b(Parent, _, Number) -> add(Key, answer(Parent), Number-Answer)
+    (   Id = b(Parent, _, Number), \+ is_loser(Key, Id) -> add(Key, answer(Parent), Number-Answer)
     ;   Phase \== stopping
     ).
 settle(wait(Asked, Place, Next), At0, Then) :-
@@ -108,7 +108,7 @@ settle(wait(Asked, Place, Next), At0, Then) :-
         ;   Request = Asked, N is N0+1
         ),
         At = at(Key, Id, N, Phase, Trace, 0),
-        (   is_over(Request, Key) -> Then = over(At0, At, Request, Place, Next)
+        (   is_over(Request, Key, Id) -> Then = over(At0, At, Request, Place, Next)
         ;   Phase == forward, Request = activity(_, _), has_unread_stop(Key) -> store(At, stop, Place, Next), Then = rest
         ;   ( Phase \== compensating, Asked \= repeat(_) -> IsNew = true ; IsNew = false ),
             begin_wait(Request, At, IsNew, Place, Wait, Then),
@@ -124,12 +124,15 @@ proceed(forked(Key, Id, N, Count)) :- begin_children(Key, Id, N, 1, Count).
 % where it is, and asks for it again.
 proceed(over(Before, at(Key, Id, N, Phase, Trace0, _), Request, Place, Next)) :-
     (   Next = k(Answer, Hole, Rest), \+ \+ ( Hole = repeat(Request), postponed(Before, Place, k(Answer, _, Rest)) ) -> true
-    ;   outcome_of(Request, Key, Outcome, Stamp),
+    ;   outcome_of(Request, Key, Id, Outcome, Stamp),
         traced(Trace0, Stamp, Trace),
         go_on(at(Key, Id, N, Phase, Trace, 0), Request, Place, Outcome, Next)
     ).
 
 branch_ended(at(Key, Id, N, Phase, Trace, _), Ending) :-
-    (   Id = b(Parent, Wait, _) -> child_ended(Key, Parent, Wait, Phase, Trace, Ending)
-    ;   root_ended(Phase, Key, N, Ending)
+    (   Id == 0 -> root_ended(Phase, Key, N, Ending)
+    ;   is_loser(Key, Id) -> undo_loser(Key, Id, Phase)
+    ;   ( has_lost(Key, Id, Phase, Ending) -> add(Key, loser, Id), undo_loser(Key, Id, Phase) ; true ),
+        Id = b(Parent, Wait, _),
+        child_ended(Key, Parent, Wait, Phase, Trace, Ending)
     ).

@@ -72,9 +72,10 @@ child_ended(Key, Parent, N, Phase, Own, Ending) :-
     ;   put_join(Key, Parent, Join),
         (   % Whoever wins a race that is being stopped, the activities of the others have to finish.
             Kind == first, Setback \== Setback0, Setback \== failed, ( Phase == forward ; Phase == compensating ) ->
-            stop_children(Key, Parent, N, lost)
+            ( Phase == forward, is_fifth -> stop_children(Key, Parent, N, beaten) ; stop_children(Key, Parent, N, lost) )
         ;   % Each compensation is to get as far as it can.
             Kind == all, Setback \== Setback0, Phase == forward -> stop_children(Key, Parent, N, sibling)
+        ;   Kind == first, Setback == failed, Phase == forward -> break_cycle(Key)
         ;   true
         )
     ).

@@ -19,13 +19,14 @@ cancel_children(Key, Run) :-
 max_waiters(1000).
 
 % Fails if there is something to wait for. An error is an outcome, so that the program can catch it.
-known_end(Key, Other, Outcome) :-
+known_end(Key, Id, Other, Outcome) :-
     max_waiters(Most),
     (   catch(( synod_workflow:host_do(workflow(may_link(Key, Other))), fail ), error(Formal, Why), true) -> Outcome = error(error(Formal, Why))
     ;   Other == Key -> Outcome = error(error(permission_error(wait, own_end, Key), await_workflow/2))
     ;   \+ first(Other, run, _) ->
         Outcome = error(error(existence_error(workflow, Other), 'no workflow has this key, or its result is no longer kept'))
     ;   first(Other, run, ended-_, _-run(_, _, _, ended(_, Result))) -> Outcome = ok(Result)
+    ;   closes_cycle(Key, Id, Other) -> Outcome = error(Ball), cycle_error(Other, Ball)
     ;   host(workflow(count(Other, link, waiter(_, _, _))), Count), Count >= Most,
         Outcome = error(error(resource_error(workflow_waiters), await_workflow/2))
     ).

@@ -1,8 +1,33 @@
 %%%% What other transactions ask of a workflow, and the order in which the agent reads that.
 
 /* A piece of mail is `start`, or m(Stamp, Item). The stamp follows from the cause of its transaction, and is also in its event.
-A signal is signal(Term, Start), where Start is `none` or start(Goal, Keep). Version 0.4.0 has bare items, and signal(Term).
+A signal is signal(Term, Start), where Start is `none`, start(Goal, Keep), or `next` if it is for the run in the slot of that name.
+Version 0.4.0 has bare items, and signal(Term).
 */
+
+% The caller does not ask whether the workflow starts. So its goal has to run, unless it is the one that has the key already.
+start_or_refuse(Key, Goal, Keep, Reuse, Child) :-
+    (   first(Key, run, Status-run(Known, _, _, State)), ( Status \== ended ; Reuse == false ), is_fifth ->
+        (   first(Key, next, start(Next, _)) -> must_be_same_goal(Key, Goal, Next)
+        ;   Reuse == true, is_being_cancelled(Key, State) ->
+            ( Child == true -> refuse_key(Key) ; add(Key, next, start(Goal, Keep)) )
+        ;   ( Status == ended -> copy_term(Goal, Copy), host(workflow(shown(Copy)), Given) ; Given = Goal ),
+            must_be_same_goal(Key, Given, Known),
+            start(Key, Goal, Keep, Reuse, Child, _)
+        )
+    ;   start(Key, Goal, Keep, Reuse, Child, _)
+    ).
+
+is_being_cancelled(Key, State) :-
+    ( State == cancelling -> true ; State == compensating(cancelled) -> true ; first(Key, stop, _) ).
+
+must_be_same_goal(Key, Goal, Known) :-
+    host(workflow(long_digest(Goal)), Digest),
+    ( host(workflow(long_digest(Known)), Digest) -> true ; refuse_key(Key) ).
+
+refuse_key(Key) :-
+    throw(error(permission_error(start, workflow, Key),
+                'another workflow has this key: choose another key, call cancel_workflow/1 first, or ask with the option started(Is)')).
 
 start(Key, Goal, Keep, Reuse, Child, Started) :-
     ( first(Key, run, Status-run(_, _, N, _)) -> true ; Status = unused, N = 0 ),
@@ -38,7 +63,8 @@ bind_signals(Key, Start, Status) :-
 
 signal(Key, Term) :-
     (   host(workflow(stamp(Key)), Stamp), Stamp \== none ->
-        (   host(workflow(recall(Key, start)), [Start|_]) -> post(Key, Stamp, signal(Term, Start))
+        (   first(Key, next, _) -> post(Key, Stamp, signal(Term, next))
+        ;   host(workflow(recall(Key, start)), [Start|_]) -> post(Key, Stamp, signal(Term, Start))
         ;   post(Key, Stamp, signal(Term, none)), host_do(workflow(remember(Key, signal, m(Stamp, signal(Term, none)))))
         )
     ;   first(Key, run, ended-_) -> true
@@ -48,6 +74,7 @@ signal(Key, Term) :-
 command(Key, Command) :-
     (   first(Key, run, Status-_), Status \== ended ->
         host(workflow(stamp(Key)), Stamp),
+        ( is_stop(Command), first(Key, next, _) -> clear(Key, next) ; true ),
         (   Stamp \== none -> ( is_stop(Command), \+ first(Key, stop, _) -> add(Key, stop, true) ; true )
         ;   Command == drop -> clear(Key, mail)
         ;   % The event of a piece of mail may have become a dead letter.
@@ -55,6 +82,7 @@ command(Key, Command) :-
         ;   true
         ),
         post(Key, Stamp, Command)
+    ;   Command == drop, \+ first(Key, run, _) -> clear(Key, signal), clear(Key, kept)
     ;   true
     ).
 

@@ -7,7 +7,7 @@ Only the agent's handlers take steps. Other transactions leave *mail* in a fact,
 writer can forge that event, so the event only says which piece to read. docs/reference/formats.md describes all these terms.
 
 Below feature level 4, a member may run Synod 0.4.0, and has to understand all that is stored. `is_current/0` fails then, and
-also where a replay or a rebuild repeats a step from that time.
+also where a replay or a rebuild repeats a step from that time. `is_fifth/0` is the same for level 5 and Synod 0.5.0.
 
 Each engine adds a file that defines `call_goal(+Module, +Goal)`, `has_constraints(@Term)`, `origin/4`, `send_program/0`, and
 what choices.pl lists.
@@ -26,7 +26,9 @@ request(start(Key, Goal, Options)) :-
     must_be_storable(Goal),
     host_do(workflow(may_start(Key, Goal))),
     start_options(Options, Keep, Reuse, Child, Started),
-    atomically(synod_workflow:start(Key, Goal, Keep, Reuse, Child, Started)).
+    (   member(started(_), Options) -> atomically(synod_workflow:start(Key, Goal, Keep, Reuse, Child, Started))
+    ;   atomically(synod_workflow:start_or_refuse(Key, Goal, Keep, Reuse, Child))
+    ).
 request(signal(Key, Term)) :-
     must_be_key(Key, signal_workflow/2),
     ( var(Term) -> instantiation_error(signal_workflow/2) ; must_be_storable(Term) ),

@@ -1,7 +1,7 @@
 %%%% Branches that wait for the operator.
 
-must_park(at(_, Id, _, Phase, _, _), Ending) :-
-    (   Id == 0, ( Phase == compensating ; Phase == ending ) -> true
+must_park(at(Key, Id, _, Phase, _, _), Ending) :-
+    (   ( Phase == compensating ; Phase == ending ), ( Id == 0 ; is_loser(Key, Id) ) -> true
     ;   % A branch that is being stopped would not have tried another choice.
         Phase == stopping, Ending = error(Ball), is_lost_choice(Ball) -> fail
     ;   Ending = error(error(Formal, _)), nonvar(Formal), is_fault(Formal)

@@ -15,10 +15,11 @@ expire(Key) :-
     host(workflow(time), Now),
     (   % The event may be that of an earlier run.
         first(Key, run, _-run(_, Keep, _, State)), \+ ( State = ended(Time, _), Time+Keep < Now+1 ) -> true
-    ;   (   \+ first(Key, run, _), member(Slot, [signal, kept]), untaken(Key, Slot, 1, Signal) -> host_do(workflow(warn(early, Key, ok(Signal))))
-        ;   true
-        ),
-        (   forall(member(Slot, [signal, kept, compensation]), purge(Key, Slot, _)) -> clear(Key, run), clear(Key, timeline)
+    ;   % The senders were told of a success, so the signals stay, and this event becomes a dead letter.
+        \+ first(Key, run, _), member(Slot, [signal, kept]), untaken(Key, Slot, 1, _), is_fifth ->
+        throw(error(existence_error(workflow, Key),
+                    'signals have waited a day for this workflow: start it, or discard them with `synod workflow drop`'))
+    ;   (   forall(member(Slot, [signal, kept, compensation]), purge(Key, Slot, _)) -> clear(Key, run), clear(Key, timeline)
         ;   schedule(Key, after(0), expire)
         )
     ).
@@ -27,6 +28,7 @@ begin_run(Key) :-
     first(Key, run, _-run(Goal, _, N, _)),
     (   N > 0, \+ ( clear(Key, timeline), drop_earlier_signals(Key), purge(Key, compensation, _) ) -> push(Key, mail, start), emit(Key, wake)
     ;   use_up_start(Key),
+        ( N > 0 -> claim_signals(Key) ; true ),
         host(workflow(keep_cause(Key)), Trace),
         record(Key, none, start, ok(Goal)),
         beginning('$main', Goal, Next),
@@ -46,19 +48,23 @@ obey(Command, Phase, Wait, Key) :-
     (   Command == resume -> resume(Key)
     ;   Phase == ending -> ( ( Command == skip ; Command == drop ) -> skip_end(Key) ; true )
     ;   Command == drop -> drop(Key, dropped)
-    ;   Command == skip -> ( Phase == compensating, first(Key, parked, _) -> record(Key, none, skip, ok(true)), stop(Key, 0, skipped) ; true )
+    ;   Command == skip ->
+        (   Phase == compensating, first(Key, parked, _) -> record(Key, none, skip, ok(true)), stop(Key, 0, skipped)
+        ;   skip_losers(Key)
+        )
     ;   Phase \== forward, Phase \== stopping -> true
     ;   record(Key, none, Command, ok(true)),
         cancel_children(Key),
-        ( Command == abort, Wait \= join(_, _, _) -> true ; update(Key, _, cancelling) ),
-        ( Command == abort -> stop(Key, 0, aborted) ; stop(Key, 0, cancel) )
+        ( Command == abort, Wait \= join(_, _, _), \+ first(Key, loser, _) -> true ; update(Key, _, cancelling) ),
+        ( Command == abort -> stop(Key, 0, aborted), stop_losers(Key, aborted) ; stop(Key, 0, cancel) )
     ).
 
 % How is `dropped`, or `unheard` to leave out the handler of the end.
 drop(Key, How) :-
     record(Key, none, drop, ok(true)),
     cancel_children(Key),
-    stop(Key, 0, How).
+    stop(Key, 0, How),
+    stop_losers(Key, How).
 
 skip_end(Key) :-
     record(Key, none, skip, ok(true)),
@@ -68,7 +74,7 @@ skip_end(Key) :-
     (   ended_run(Goal, 0, N, Result, Run), has_stored_form(Run) -> close_run(Key, N, Result)
     ;   close_run(Key, N, error(dropped))
     ),
-    start_next_run(Key).
+    start_next_run(Key, skipped).
 
 % For a workflow that has not taken its first step.
 end_unbegun(Key, Command) :-
@@ -79,9 +85,10 @@ end_unbegun(Key, Command) :-
     ( Command == drop -> end(Key, N, error(dropped)) ; end(Key, N, error(cancelled)) ).
 
 root_ended(Phase, Key, N, Ending) :-
-    (   ( Phase == compensating ; Phase == skipped ) -> compensate_next(Key, N)
+    (   first(Key, loser, _) -> await_losers(Phase, Key, N, Ending)
+    ;   ( Phase == compensating ; Phase == skipped ) -> compensate_next(Key, N)
     ;   Phase == dropped -> end(Key, N, error(dropped))
-    ;   Phase == unheard -> close_run(Key, N, error(dropped))
+    ;   Phase == unheard -> close_run(Key, N, error(dropped)), start_next_run(Key, error(dropped))
     ;   Ending = ok(_) -> end(Key, N, Ending)
     ;   ( Phase \== forward -> Why = cancelled ; Ending = error(Why) -> true ; Why = failed ),
         record(Key, none, compensate, error(Why)),
@@ -101,13 +108,15 @@ compensations_since(Key, Id, N, Count) :-
 
 % The waits of a compensation are numbered from a digest of its name. So its activities keep their idempotency keys if a
 % restored workflow is cancelled at another point, or has its compensations in another order.
+run_compensation(Key, Id, compensation(Module, Goal, From, Name)) :-
+    ( From = traced(Place, Trace) -> true ; Place = From, Trace = 0 ),
+    host(workflow(long_digest(Name)), First),
+    record(Key, Place, compensation(Goal), ok(true)),
+    beginning(Module, Goal, Next),
+    step_in_turn(at(Key, Id, First, compensating, Trace, 0), Place, Next).
+
 compensate_next(Key, N) :-
-    (   take(Key, compensation, compensation(Module, Goal, From, Name)) ->
-        ( From = traced(Place, Trace) -> true ; Place = From, Trace = 0 ),
-        host(workflow(long_digest(Name)), First),
-        record(Key, Place, compensation(Goal), ok(true)),
-        beginning(Module, Goal, Next),
-        step_in_turn(at(Key, 0, First, compensating, Trace, 0), Place, Next)
+    (   take(Key, compensation, Compensation) -> run_compensation(Key, 0, Compensation)
     ;   first(Key, run, _-run(_, _, _, compensating(Why))),
         end(Key, N, error(Why))
     ).
@@ -124,7 +133,7 @@ finish(Key, N, Result) :-
     ;   true
     ),
     !,
-    ( Result == error(dropped) -> true ; start_next_run(Key) ).
+    start_next_run(Key, Result).
 
 % What is left of very many compensations goes at the expiry, or at the next start.
 close_run(Key, N, Result) :-

@@ -45,8 +45,12 @@ leave_signals(Key) :-
     ;   record_untaken(Key, [signal, mail]), clear(Key, signal), clear(Key, mail)
     ).
 
-start_next_run(Key) :-
-    (   first(Key, kept, m(_, signal(_, start(_, _))), m(_, signal(_, start(Goal, Keep)))), first(Key, run, ended-run(_, _, N, _)) ->
+% A start that has come after the cancellation goes first. After a drop, no signal starts a run.
+start_next_run(Key, Result) :-
+    (   first(Key, run, ended-run(_, _, N, _)),
+        (   take(Key, next, start(Goal, Keep))
+        ;   Result \== error(dropped), first(Key, kept, m(_, signal(_, start(_, _))), m(_, signal(_, start(Goal, Keep))))
+        ) ->
         create(Key, Goal, Keep, ended, N)
     ;   true
     ).
@@ -60,6 +64,15 @@ drop_earlier_signals(Key) :-
     purge(Key, signal, _),
     purge(Key, kept, m(_, signal(_))),
     purge(Key, kept, m(_, signal(_, none))).
+
+% The signals that were sent for this run are ordinary ones from now on. They keep their order among the others.
+claim_signals(Key) :-
+    (   first(Key, kept, m(_, signal(_, next)), _) ->
+        host(workflow(values(Key, kept, all)), All),
+        clear(Key, kept),
+        forall(member(Kept, All), ( Kept = m(Stamp, signal(Term, next)) -> add(Key, kept, m(Stamp, signal(Term, none))) ; add(Key, kept, Kept) ))
+    ;   true
+    ).
 
 % Each signal starts at most one run, even if no wait ever takes it.
 use_up_start(Key) :-

@@ -41,6 +41,9 @@ unschedule(Key, What) :-
 is_current :-
     host(workflow(is_current), true).
 
+is_fifth :-
+    host(workflow(is_fifth), true).
+
 % A fact would lose the constraints without a word.
 must_be_storable(Term) :-
     (   has_constraints(Term) -> throw(error(representation_error(constraint), 'a workflow cannot keep a constraint while it waits'))

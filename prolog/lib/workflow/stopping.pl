@@ -4,7 +4,8 @@
 
 - `cancel`, or `sibling` after a failure within await_all/1. What an activity has done can be compensated only once its result
   is known, so the branch stays for that result, in the phase `stopping`.
-- `lost`, for the losers of await_first/1. Their activities are abandoned.
+- `beaten`, for the goals of await_first/1 that have not won. losers.pl takes them over, and stops them as `lost`.
+- `lost`. Activities are abandoned, unless compensate/1 may follow them: then it is as `cancel`.
 - `aborted`, `skipped`, `dropped` or `unheard`, by a command of the operator. Nothing stays.
 
 A join always stays until its branches have ended. After the last two kinds it has the cause as its phase.
@@ -14,7 +15,17 @@ is_given_up(Phase) :-
     member(Phase, [lost, aborted, skipped, dropped, unheard]).
 
 stop(Key, Id, Cause) :-
+    (   Id \== 0, is_loser(Key, Id) -> true
+    ;   Cause == beaten -> lose(Key, Id)
+    ;   interrupt(Key, Id, Cause)
+    ).
+
+interrupt(Key, Id, Given) :-
     (   take_branch(at(Key, Id, N, Phase0, Trace, _), _, Wait, Place, Next) ->
+        (   Given == lost, ( Phase0 == forward ; Phase0 == stopping ), is_fifth,
+            Next = k(_, _, Rest), host(workflow(may_compensate(Rest)), true) -> Cause = cancel
+        ;   Cause = Given
+        ),
         ( is_given_up(Cause) -> Phase = Cause ; is_given_up(Phase0) -> Phase = Phase0 ; Phase = stopping ),
         (   Wait = join(_, _, _) -> store(at(Key, Id, N, Phase, Trace, 0), Wait, Place, Next), stop_children(Key, Id, N, Cause)
         ;   Phase0 \== compensating, stays(Cause, Wait, N-Place) ->
@@ -66,9 +77,14 @@ sweep(Key, Id, N, Number, Last, Cause) :-
 % A branch that a sweep has yet to reach must not go on. Fails if there is no such sweep.
 stop_if_due(Key, Id) :-
     Id \== 0,
-    findall(Cause, ( value(Key, sweep, all, sweep(Parent, N, From, _, Cause)), is_below(Id, Parent, N, From) ), Causes),
+    findall(Cause-Top, ( value(Key, sweep, all, sweep(Parent, N, From, _, Cause)), is_below(Key, Id, Parent, N, From, Top) ), Causes),
     Causes \== [],
-    forall(member(Cause, Causes), stop(Key, Id, Cause)).
+    (   member(beaten-Top, Causes), first(Key, branch(Top), _) -> lose(Key, Top), ( stop_if_due(Key, Id) -> true ; true )
+    ;   forall(member(Cause-_, Causes), stop(Key, Id, Cause))
+    ).
 
-is_below(b(Above, Wait, Number), Parent, N, From) :-
-    ( Above-Wait == Parent-N -> Number >= From ; is_below(Above, Parent, N, From) ).
+% Top is the goal of that join which has the branch.
+is_below(Key, Id, Parent, N, From, Top) :-
+    Id = b(Above, Wait, Number),
+    \+ is_loser(Key, Id),
+    ( Above-Wait == Parent-N -> Number >= From, Top = Id ; is_below(Key, Above, Parent, N, From, Top) ).

@@ -9,13 +9,13 @@ may_take_effect(Wait) :-
     ( Kind == activity -> true ; Kind == join ).
 
 % Whether a wait has its outcome at once.
-is_over(signal(Pattern, _), Key) :-
+is_over(signal(Pattern, _), Key, _) :-
     ( first(Key, signal, Pattern, _) -> true ; first(Key, kept, m(_, signal(Pattern, _)), _) ).
-is_over(end(Other), Key) :-
-    known_end(Key, Other, _).
+is_over(end(Other), Key, Id) :-
+    known_end(Key, Id, Other, _).
 
-outcome_of(signal(Pattern, _), Key, ok(Signal), Stamp) :- take_signal(Key, Pattern, Signal, Stamp).
-outcome_of(end(Other), Key, Outcome, none) :- known_end(Key, Other, Outcome).
+outcome_of(signal(Pattern, _), Key, _, ok(Signal), Stamp) :- take_signal(Key, Pattern, Signal, Stamp).
+outcome_of(end(Other), Key, Id, Outcome, none) :- known_end(Key, Id, Other, Outcome).
 
 % begin_wait(+Request, +At, +IsNew, +Place, -Wait, -Then): unless IsNew, the agenda may still have an ended activity with the
 % same key, which would keep this one from starting. The digest keeps a rebuild from taking a result for that of other work.
@@ -110,6 +110,7 @@ due(What, Key) :-
 % Removes what is left of a wait. Outcome is `abandoned` if the wait has none.
 withdraw(ready, _, _, _, _).
 withdraw(stop, _, _, _, _).
+withdraw(losers, _, _, _, _).
 withdraw(activity(_, _, Name), Outcome, Key, Id, N) :-
     (   Outcome == abandoned -> activity_key(Key, Id, N, Name, Activity), host_do(cancel_activity(Activity))
     ;   true

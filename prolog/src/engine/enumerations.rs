@@ -19,6 +19,8 @@ const MAX_PAGE_BYTES: usize = 256 << 10;
 /// The most enumerations at a time. The machine does not report a cut, so an enumeration stays until its run ends.
 /// Beyond this the one that was used longest ago is dropped, and continuing it is an error.
 const MAX_ENUMERATIONS: usize = 1 << 16;
+/// The most facts that are found ahead for enumerations whose view ends. Most of these were cut, and need none.
+const MAX_COMPLETED_FACTS: usize = 1 << 20;
 /// So many lost facts are noted before a copy of their predicate is cheaper.
 const MAX_LOST_FACTS: usize = 1 << 16;
 
@@ -95,6 +97,16 @@ impl Enumerations {
         self.open
             .range_mut(self.last_detached + 1..)
             .for_each(|(_, it)| it.is_inner = it.era.is_none());
+    }
+
+    /// Has those that have seen writes of the view find all their facts, so that they outlast it.
+    pub(super) fn complete_inner(&mut self, kb: &Kb, view: &mut View) {
+        let mut left = MAX_COMPLETED_FACTS;
+        let current = self.open.range_mut(self.last_detached + 1..).map(|(_, it)| it);
+        for it in current.rev().filter(|it| it.is_inner) {
+            it.fill(kb, view, left);
+            (it.is_inner, left) = (!it.is_last, left.saturating_sub(it.ready.len()));
+        }
     }
 
     /// To be called before the replica loses a fact.

@@ -31,6 +31,7 @@ mod exported;
 mod fallback;
 mod fork_state;
 mod forked;
+mod goal_writes;
 mod goals;
 mod group;
 mod handler;

@@ -1,4 +1,4 @@
-//! What a transaction has asked of each workflow so far. A rollback forgets it with the writes.
+//! What a transaction has asked of each workflow, and which keys of activities it has used. A rollback forgets it with the writes.
 
 use std::collections::BTreeMap;
 use synod_term::Term;

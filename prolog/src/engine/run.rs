@@ -240,6 +240,11 @@ impl RunState {
         self.marks.get(number.saturating_sub(1)).map(|it| it.savepoint).unwrap_or_default()
     }
 
+    /// Returns where the innermost nested transaction has begun.
+    pub(super) fn innermost(&self) -> Option<Mark> {
+        self.marks.last().copied()
+    }
+
     /// Whether a test runs, outside of its events and transactions.
     pub(super) fn is_in_test_body(&self) -> bool {
         self.recorded.is_some() && self.marks.is_empty()

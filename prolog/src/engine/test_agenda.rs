@@ -2,7 +2,7 @@
 
 use super::request::AgendaRequest as R;
 use super::test_actors::{Thing, Uses};
-use crate::activity::micros;
+use crate::activity::{Policy, micros};
 use crate::frame::Effect;
 use crate::terms::arguments::{arguments, index, number};
 use crate::terms::errors::{self, Ball};
@@ -70,6 +70,16 @@ impl TestAgenda {
     pub(super) fn set(&mut self, owner: &str, key: &Term, new: Option<Entry>) {
         self.note_change(key);
         let is_it = |it: &Entry| it.owner == owner && has_key(it, key);
+        if let Some(new) = new.as_ref().filter(|it| is_activity(it) && !is_of_workflow(key)) {
+            let is_same = |it: &Entry| is_it(it) && is_equal(&it.work, &new.work);
+            if Policy::read(&new.rule).is_some_and(|it| it.replaces) {
+                self.remove(|it| is_it(it) && !is_same(it));
+            }
+            if !self.entries.values().any(is_same) {
+                self.add(new.clone());
+            }
+            return;
+        }
         if let Some(new) = new.as_ref().filter(|it| repeats(it))
             && self
                 .entries
@@ -246,6 +256,10 @@ fn shown(Entry { owner, key, work, .. }: &Entry) -> Term {
 }
 
 fn has_key(entry: &Entry, key: &Term) -> bool {
+    is_equal(&entry.key, key)
+}
+
+fn is_equal(one: &Term, other: &Term) -> bool {
     let normal = |it: &Term| it.clone().normalized().encode();
-    normal(&entry.key) == normal(key)
+    normal(one) == normal(other)
 }

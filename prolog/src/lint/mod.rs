@@ -6,6 +6,7 @@
 
 mod activities;
 mod dead;
+pub mod digests;
 mod goals;
 mod names;
 mod outline;

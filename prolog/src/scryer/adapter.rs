@@ -4,10 +4,10 @@ mod problems;
 mod requests;
 mod tables;
 
-use super::evaluator::PureLibraries;
+use super::evaluator::{Imports, PureLibraries};
 use super::files::Files;
 use super::notation::Notation;
-use super::text::{self, may_be_cyclic, unreadable};
+use super::text::{self, is_ambiguous, unreadable};
 use super::typed::Typed;
 use super::workarounds::atoms::Atoms;
 use super::workarounds::dynamic::Store;
@@ -26,6 +26,10 @@ pub(super) struct Adapter {
     reply: String,
     /// A reply that waits until the machine has updated its copies.
     deferred: Option<String>,
+    /// What the machine writes in place of the atom of two quotes.
+    two_quotes: String,
+    /// Whether the current request has a rational that is a number, and not the compound `rdiv/2`.
+    has_rational: bool,
     notation: Notation,
     files: Files,
     typed: Typed,
@@ -35,10 +39,14 @@ pub(super) struct Adapter {
     clauses: Vec<Term>,
     /// Those of the files that it uses, by their paths.
     used_clauses: BTreeMap<String, Vec<Term>>,
-    /// Those of the libraries that they may call.
+    /// What the machine has imported into each module.
+    imports: Imports,
+    /// The clauses of the libraries that they may call.
     pure: PureLibraries,
     /// The tabled predicates that the evaluator may call.
     evaluated_tables: BTreeSet<(String, u32)>,
+    /// A text from which the program has read a term, as far as the machine has sent it.
+    read_text: String,
     store: Store,
     atoms: Atoms,
 }
@@ -51,13 +59,17 @@ impl Adapter {
             variable: ReplyVariable::new(key),
             reply: String::new(),
             deferred: None,
+            two_quotes: format!("{key}_quotes"),
+            has_rational: false,
             notation: Notation::default(),
             files: Files::default(),
             typed: Typed::default(),
             names: Vec::new(),
             clauses: Vec::new(),
             used_clauses: BTreeMap::new(),
+            imports: Imports::default(),
             pure: PureLibraries::default(),
+            read_text: String::new(),
             evaluated_tables: BTreeSet::new(),
             store: Store::default(),
             atoms: Atoms::default(),
@@ -76,12 +88,9 @@ impl Adapter {
             }
             read => {
                 let done = match read {
-                    Ok(Ok(Term::Compound(name, args))) if &*name == "@sure" => args
-                        .into_iter()
-                        .next()
-                        .map_or(Ok(Reply::Done), |request| self.request(request)),
-                    Ok(Ok(_)) if request.is_ok_and(may_be_cyclic) => {
-                        Ok(Reply::Term(Term::atom("@cyclic")))
+                    Ok(Ok(Term::Compound(name, args))) if &*name == "@sure" => self.sure(args),
+                    Ok(Ok(_)) if request.is_ok_and(is_ambiguous) => {
+                        Ok(Reply::Term(Term::atom("@unsure")))
                     }
                     Ok(Ok(request)) => self.request(request),
                     Ok(Err(error)) => Err(unreadable(&error)),
@@ -97,6 +106,26 @@ impl Adapter {
             self.write(Ok(Reply::Term(updates)));
         }
         self.variable.set(&self.reply);
+    }
+
+    /// Carries out a request that the machine has looked through. A second argument says that it has rewritten it, and whether
+    /// it has found a rational.
+    fn sure(&mut self, args: Vec<Term>) -> Result<Reply, Ball> {
+        let mut args = args.into_iter();
+        let (Some(mut request), kind) = (args.next(), args.next()) else { return Ok(Reply::Done) };
+        let mut open = Vec::from_iter(kind.is_some().then_some(&mut request));
+        while let Some(term) = open.pop() {
+            if let Term::Atom(name) | Term::Compound(name, _) = term
+                && **name == *self.two_quotes
+            {
+                *name = "''".into();
+            }
+            open.extend(term.parts_mut());
+        }
+        self.has_rational = kind == Some(Term::atom("rational"));
+        let reply = self.request(request);
+        self.has_rational = false;
+        reply
     }
 
     /// Makes the text of a reply.

@@ -61,7 +61,7 @@ fn after_list(tail: &str, cells: usize) -> Option<&str> {
 }
 
 /// Returns the length of the quoted item with which a text begins.
-fn quoted_len(text: &str) -> usize {
+pub(super) fn quoted_len(text: &str) -> usize {
     let (bytes, mut at) = (text.as_bytes(), 1);
     loop {
         at += match &bytes[at..] {

@@ -8,6 +8,7 @@ mod pure;
 
 use crate::engine::evaluator::{Beyond, Evaluator, Handled, World};
 pub(super) use libraries::{Program, compile};
+pub(super) use modules::Imports;
 pub(super) use pure::PureLibraries;
 use std::io::Write;
 use std::sync::Once;

@@ -2,6 +2,7 @@
 
 use super::source::includes::{Origins, Spliced, spliced};
 use super::source::source_text::{blank, converted_file};
+use super::source::width::check_width;
 use crate::engine::host::Host;
 use crate::library::ON_DEMAND;
 use crate::source::decoded;
@@ -82,6 +83,10 @@ impl Files {
         self.origins.insert(file.to_owned(), origins);
         for part in self.left_out.get(file).into_iter().flatten() {
             blank(&mut text, part.clone());
+        }
+        if let Err(ball) = check_width(&text, usize::MAX) {
+            self.set_text(file, text);
+            return Err(ball);
         }
         if saved.is_some_and(|saved| saved == text.as_bytes()) {
             return Ok(Term::EMPTY);

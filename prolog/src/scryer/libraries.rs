@@ -103,9 +103,10 @@ pub(super) fn exports_of(name: &str) -> Vec<(String, u32)> {
     listed.map_or_else(|| indicators(&exports(&Term::atom(name))), |it| it.exports.clone())
 }
 
-/// Returns the libraries of Scryer's whose predicates a program gets without an import.
-pub(super) fn automatic() -> impl Iterator<Item = &'static str> {
-    LIBRARIES.iter().filter(|it| it.is_automatic && it.name != "swi").map(|it| it.name)
+/// Returns the predicates that a program gets without an import, by their libraries.
+pub(super) fn automatic() -> BTreeMap<&'static str, Vec<(String, u32)>> {
+    let all = LIBRARIES.iter().filter(|it| it.is_automatic).flat_map(|it| &it.exports);
+    imported_from(all.cloned().collect(), &[])
 }
 
 /// Returns `import(Library, PIs)` for each library from which some of these predicates are to be imported. `used` are

@@ -3,7 +3,7 @@
 use super::near;
 use crate::near::NO_CLAUSES;
 use crate::terms::arguments::{arguments, chars, indicators};
-use synod_term::Term;
+use synod_term::{MAX_ARITY, Term};
 
 /// Returns whether a problem is a syntax error.
 pub(super) fn is_syntax(what: &Term) -> bool {
@@ -34,12 +34,18 @@ pub(super) fn message(what: &Term) -> String {
             arg(0)
         ),
         Some(("as_in_swi", 1)) => format!(
-            "{}{} imports library(swi), which switches to SWI-Prolog's dialect: numbers are \
+            "{} imports library(swi), which switches to SWI-Prolog's dialect: numbers are \
              sorted by value, 4/2 is an integer, and atom_concat/3, write/1 and other built-in \
              predicates behave as in SWI-Prolog. If this is intended, add `:- \
              use_module(library(swi)).`",
-            if arg(0).starts_with("library(") { "" } else { "the call of " },
             arg(0)
+        ),
+        Some(("defined_twice", 2)) => {
+            let other = arguments(what).get(1).map(chars).unwrap_or_default();
+            crate::near::defined_twice(&arg(0), &other)
+        }
+        Some(("max_arity", 0)) => format!(
+            "a compound has at most {MAX_ARITY} arguments (representation_error(max_arity)): use a list"
         ),
         Some(("gives_float", 1)) => format!(
             "4 {operator} 2 is a float here, which matches no integer: add `:- \

@@ -1,6 +1,6 @@
 //! Terms as the text that the host and the machine exchange.
 
-use super::cells::with_strings;
+use super::cells::{quoted_len, with_strings};
 use crate::engine::facts::Page;
 use crate::frame::Trigger;
 use crate::terms::errors::{self, Ball};
@@ -81,28 +81,22 @@ pub(super) fn write_page(page: &Page, out: &mut String) -> Option<()> {
     Some(())
 }
 
-/// Returns whether a request contains `...` outside of quotes. The machine writes this where a cyclic term repeats
-/// itself, but it is also an atom.
-pub(super) fn may_be_cyclic(request: &str) -> bool {
-    if !request.contains("...") {
+/// Returns whether a request has one of the texts that the machine writes for two terms: see `sure/2` of the host call.
+pub(super) fn is_ambiguous(request: &str) -> bool {
+    let is_in = |text: &str| text.contains("...") || text.contains("rdiv(");
+    if !is_in(request) && !request.contains("''") {
         return false;
     }
-    let request = request.as_bytes();
-    let mut at = 0;
-    while at < request.len() {
-        match request[at] {
-            quote @ (b'\'' | b'"') => {
-                at += 1;
-                while at < request.len() && request[at] != quote {
-                    at += if request[at] == b'\\' { 2 } else { 1 };
-                }
-            }
-            b'.' if request[at..].starts_with(b"...") => return true,
-            _ => {}
+    let mut rest = request;
+    while let Some(quote) = rest.find(['\'', '"']) {
+        let (before, quoted) = rest.split_at(quote);
+        let (item, after) = quoted.split_at(quoted_len(quoted));
+        if is_in(before) || item == "''" {
+            return true;
         }
-        at += 1;
+        rest = after;
     }
-    false
+    is_in(rest)
 }
 
 pub(super) fn unreadable(error: &text::SyntaxError) -> Ball {

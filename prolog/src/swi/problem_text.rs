@@ -32,6 +32,10 @@ pub(super) fn message(what: &Term) -> String {
     let (Some((kind, _)), [name, arity, names]) = (what.predicate(), arguments(what)) else {
         return chars(what);
     };
+    if kind == "defined_twice" {
+        let indicator = Term::structure("/", [name.clone(), arity.clone()]);
+        return near::defined_twice(&indicator.to_string(), &chars(names));
+    }
     let (name, arity, names) = (&chars(name), arity_of(arity).unwrap_or(0), &indicators(names));
     match kind {
         "no_fact" => near::no_fact(name, arity, names),

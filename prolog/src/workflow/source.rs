@@ -205,6 +205,25 @@ impl Compiled {
         }
     }
 
+    /// Whether the rest of a branch may reach `compensate/1`. Any term may be called, with further arguments, so only names count.
+    pub(crate) fn may_compensate(&self, rest: &Term) -> bool {
+        let (mut open, mut seen) = (vec![rest], BTreeSet::new());
+        while let Some(term) = open.pop() {
+            match term.predicate() {
+                Some(("compensate", _)) => return true,
+                // It names the clause that has been entered, and has values that the rest may not need.
+                Some(("env", 4)) => continue,
+                Some((name, _)) if seen.insert(name) => {
+                    let named = self.source.by_name.get(name).into_iter().flatten();
+                    open.extend(named.flat_map(|n| &self.source.predicates[*n].rules));
+                }
+                _ => {}
+            }
+            open.extend(term.parts());
+        }
+        false
+    }
+
     pub(crate) fn rules(&self, module: &str, key: (&str, usize)) -> &[Term] {
         self.source.resolve(module, key).map_or(&[], |n| &self.source.predicates[n].rules)
     }

@@ -7,6 +7,9 @@ use synod_prolog::frame::*;
 crate::tests! {
     a_failed_activity_without_a_clause_is_a_failure
     a_handler_is_a_transaction
+    a_clause_that_fails_leaves_nothing_for_the_next
+    errors_make_letters_within_their_list
+    a_query_that_writes_is_one_transaction
     handlers_wait_for_changes_that_did_not_fit_into_a_frame
     later_handlers_of_a_batch_see_earlier_writes
     a_conflict_runs_the_half_again
@@ -164,6 +167,64 @@ on(event(_, _, caught(N, Times))) :-
         runs.collect::<Vec<_>>(),
         [(0, 1, vec![]), (1, 1, vec![]), (2, 1, aside), (3, 1, vec![])]
     );
+}
+
+fn a_clause_that_fails_leaves_nothing_for_the_next() {
+    let program = "
+:- use_module(library(synod)).
+:- replicated(p/1).
+on(event(_, _, go(X))) :- assertz(p(first(X))), after(1, late), X > 1.
+on(event(_, _, go(X))) :- \\+ p(first(X)), assertz(p(second(X))), X > 0.
+on(event(_, _, go(_))).
+on(event(_, _, outer)) :- assertz(p(outer)), on(event(0, 0, inner(0))).
+on(event(_, _, inner(X))) :- X > 0.
+on(event(_, _, inner(_))) :- assertz(p(inner)).
+";
+    let mut node = Node::start(program, Options::agent());
+    node.events(&["go(0)", "go(1)", "outer"]);
+    assert_eq!(node.facts("p", 1), ["p(second(1))", "p(outer)", "p(inner)"]);
+    let has_effects = node.proposals.iter().any(|(_, effects)| !effects.is_empty());
+    assert!(node.failures().is_empty() && !has_effects, "{:?}", node.proposals);
+}
+
+fn errors_make_letters_within_their_list() {
+    let program = "
+:- use_module(library(synod)).
+:- replicated(p/1).
+on(event(_, _, div(X))) :- Y is 6 // X, Y > 1, assertz(p(Y)).
+on(event(_, _, ball)) :- throw(failed).
+";
+    let mut node = Node::start(program, Options::agent());
+    node.events(&["div(1)", "div(0)", "div(6)", "ball", "div(2)"]);
+    let [(Run::Batch { failed, .. }, _)] = node.proposals.as_slice() else {
+        panic!("{:?}", node.proposals)
+    };
+    let letters: Vec<_> = failed.iter().map(|it| (it.item, it.is_letter)).collect();
+    assert_eq!(letters, [(1, true), (2, false), (3, true)]);
+    assert_eq!(node.facts("p", 1), ["p(6)", "p(3)"]);
+}
+
+fn a_query_that_writes_is_one_transaction() {
+    let program = ":- use_module(library(synod)).\n:- use_module(library(lists)).\n:- replicated(p/1).\n:- dynamic(own/1).\n";
+    let mut node = Node::start(program, Options::side());
+    assert_eq!(node.query("assertz(p(0)), fail"), (vec![], End::False));
+    let (answers, end) =
+        node.query("member(X, [1, 2]), assertz(p(X)), ( X > 1 -> throw(no) ; true )");
+    assert!(answers.is_empty() && matches!(end, End::Error { .. }), "{answers:?} {end:?}");
+    assert!(node.proposals.is_empty());
+    let (answers, _) = node.query("member(X, [1, 2, 3]), assertz(p(X)), X < 3");
+    assert_eq!((answers.len(), node.proposals.len()), (2, 1));
+    assert_eq!(node.facts("p", 1), ["p(1)", "p(2)"]);
+    // The second one runs in a fork.
+    for start in ["true", "assertz(own(1))"] {
+        node.conflicts = 2;
+        let goal = format!("{start}, retract(p(X)), !, Y is X + 2, assertz(p(Y))");
+        assert_eq!(node.query(&goal).0.len(), 1, "{goal}");
+    }
+    assert_eq!(node.facts("p", 1), ["p(3)", "p(4)"]);
+    // This one has asked for a commit.
+    node.query("transaction(assertz(p(5))), assertz(p(6)), fail");
+    assert_eq!(node.facts("p", 1), ["p(3)", "p(4)", "p(5)"]);
 }
 
 fn each_change_of_a_watched_predicate_is_a_command_of_its_own() {

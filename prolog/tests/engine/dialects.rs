@@ -10,6 +10,8 @@ crate::tests! {
     declarations_may_stand_in_one_directive
     declarations_may_follow_the_clauses
     what_only_library_swi_computes_imports_it
+    a_clause_that_never_runs_changes_no_answer
+    autoloaded_predicates_of_library_swi_need_no_dialect
     a_meta_interpreter_reads_facts
     clauses_may_be_retracted_while_they_are_read
     a_meta_interpreter_calls_what_is_imported_by_itself
@@ -101,22 +103,19 @@ fn files_in_other_encodings_are_read_or_refused_by_name() {
 }
 
 fn what_a_program_calls_is_imported() {
-    // The second part needs library(swi), in which built-in predicates take and write text as SWI-Prolog does.
-    for (program, wanted, cause) in [
+    for (program, wanted) in [
         (
             "p(X) :- append([1], [2], X), forall(member(Y, X), integer(Y)), phrase(q, X).\nq --> [1], [2].",
             "X = [1,2]",
-            None,
         ),
         (
             "p(X) :- atomic_list_concat([a,b], '-', X), format('~w~n', [X]), maplist([Y]>>atom(Y), [a]).",
             "X = 'a-b'",
-            Some("the call of (>>)/3"),
         ),
     ] {
         let mut node = Node::start(program, Options::side());
         assert_eq!(node.query("p(X)").0, [wanted], "{program}");
-        assert_eq!(super::surprises::causes(program), cause.as_slice(), "{program}");
+        assert_eq!(warnings(program), [], "{program}");
     }
     let stated =
         ":- use_module(library(synod)).\n:- agent(autoload(false)).\np(X) :- append([], [], X).\n";
@@ -183,6 +182,66 @@ fn what_only_library_swi_computes_imports_it() {
     }
     let mut node = Node::start("q.\n", Options::side());
     assert_eq!(node.query(r#"format(atom(A), "~w", [abc])"#).0, ["A = abc"]);
+}
+
+fn a_clause_that_never_runs_changes_no_answer() {
+    let goals = r#"X is 4/2 ;; X is 2**2 ;; sort([2, 2.5, 1], X) ;; setof(Y, member(Y, [2, 2.5]), X) ;; compare(X, 1, 1.5) ;;
+        atom_concat(a, 1, X) ;; atom_length(12, X) ;; write("ab"), X = 1 ;; format("~w", ["ab"]), X = 1 ;; sum_list([4/2], X) ;;
+        numlist(2, 1, X) ;; length(X, -1) ;; char_type(a, upper(X)) ;; is_list("ab"), X = 1 ;; msort([2, 2.5, 1], X) ;;
+        phrase(ab, [97,98], X) ;; writeln([a,b]), X = 1 ;; clause(rule(X), (_ is _, 1 = _)) ;; G = (X is 4/2), G ;;
+        assertz((half(Y) :- Y is 4/2)), half(X) ;; between(1, inf, X), !"#;
+    let goals: Vec<_> = goals.split(";;").map(str::trim).collect();
+    let clauses = goals.iter().enumerate().map(|(n, goal)| format!("p({n}, X) :- {goal}.\n"));
+    let rest = ":- use_module(library(synod)).\n:- dynamic(rule/1).\nrule(X) :- Y is X, 1 = Y.\nab --> \"ab\".\n";
+    let outcomes = |program: &str, evaluates| {
+        let mut node = Node::start(program, Options { evaluates, ..Options::side() });
+        let called = (0..goals.len()).map(|n| format!("p({n}, X)"));
+        let outcome = |goal: String| {
+            let (answers, _) = node.query(&format!("catch(({goal}), error(E, _), true)"));
+            (goal, answers, node.printed())
+        };
+        called.chain(goals.iter().map(|it| (*it).to_owned())).map(outcome).collect::<Vec<_>>()
+    };
+    // Without the goals of the library, nothing has it loaded.
+    let of_library = ["is_list", "msort", "writeln", "between"];
+    let (some, plain): (String, String) =
+        clauses.partition(|it| of_library.iter().any(|name| it.contains(name)));
+    for program in [format!("{rest}{plain}"), format!("{rest}{plain}{some}")] {
+        let wanted = outcomes(&program, false);
+        assert_eq!(wanted[0].1, ["X = 2.0"]);
+        let unused = "unused(N) :- aggregate_all(count, fail, N), N is random(3), format('~w', [a,b]), char_type(N, space).";
+        for evaluates in [true, false] {
+            let found = outcomes(&format!("{program}{unused}"), evaluates);
+            found.iter().zip(&wanted).for_each(|(found, wanted)| assert_eq!(found, wanted));
+        }
+    }
+}
+
+fn autoloaded_predicates_of_library_swi_need_no_dialect() {
+    let rules = r#"
+        :- use_module(library(synod)).
+        :- replicated(f/1).
+        small(X) :- X < 2.
+        p(1, X) :- with_output_to(atom(X), ( write(a), writeln(b), format("~w", [c]) )).
+        p(2, X) :- partition(small, [1,2], X, _).
+        p(3, X) :- maplist([A,B]>>( nth1(A, [x], C), format(atom(B), '~w!', C) ), [1], X).
+        p(4, X) :- duplicate_term(f(1), X), setarg(1, X, 2).
+        p(5, X) :- transaction(assert(f(1))), findall(Y, f(Y), X).
+        p(6, X) :- findall(Y, limit(2, between(1, inf, Y)), X).
+        p(7, X) :- aggregate_all(set(Y), member(Y, [2.5, 1]), X)."#;
+    let wanted = ["'ab\\nc'", "[1]", "['x!']", "f(2)", "[1]", "[1,2]", "[1,2.5]"];
+    for head in ["", ":- module(m, [p/2])."] {
+        let mut node = Node::start(&format!("{head}{rules}"), Options::side());
+        for (n, wanted) in (1..).zip(wanted) {
+            let (answers, end) = node.query(&format!("p({n}, X)"));
+            assert_eq!(answers, [format!("X = {wanted}")], "{head} {n}: {end:?}");
+        }
+    }
+    let text = r#":- use_module(library(synod)).
+        q(N, A) :- aggregate_all(count, member(_, [1]), N), msort([2.5, N], [M|_]), format(atom(A), "x~w", [M])."#;
+    let mut node = Node::start(text, Options::side());
+    assert_eq!(node.query("q(N, A)").0, ["N = 1, A = x1"]);
+    assert_eq!(node.fallbacks, [""; 0]);
 }
 
 fn included_clauses_stand_where_they_are_included() {
@@ -301,10 +360,10 @@ fn numbers_are_ordered_by_value_only_with_library_swi() {
     ] {
         assert_eq!(node.query(goal).0, ["X = 3"], "{goal}");
     }
-    let mut node = Node::start(&format!("{program}q(X) :- last([1], X).\n"), Options::side());
+    let mut node =
+        Node::start(&format!(":- use_module(library(swi)).\n{program}"), Options::side());
     assert_eq!(node.query("p(L)").0, ["L = [1,2,2.5]"]);
-    let groups =
-        "groups(L) :- findall(K, bagof(V, member(K-V, [2-a, 2.5-b, 1-c]), _), L), last([1], _).";
+    let groups = ":- use_module(library(swi)).\ngroups(L) :- findall(K, bagof(V, member(K-V, [2-a, 2.5-b, 1-c]), _), L).";
     assert_eq!(Node::start(groups, Options::side()).query("groups(L)").0, ["L = [1,2,2.5]"]);
 }
 

@@ -9,11 +9,11 @@ crate::tests! {
     each_module_has_its_own_names
     a_closure_may_name_its_module
     an_import_from_an_agent_takes_nothing_from_the_evaluator
-    a_name_that_depends_on_the_order_of_loading_is_left_to_the_machine
+    a_name_means_what_the_machine_has_imported
     a_predicate_that_a_handler_loads_anew_has_its_new_clauses
     a_replicated_predicate_hides_an_imported_one
     a_file_of_which_nothing_is_imported_is_not_loaded
-    names_that_only_the_evaluator_finds_keep_their_meaning
+    facts_that_a_module_keeps_to_itself_are_unknown_in_each_run
 }
 
 /// Solves each goal with the evaluator and without it. Returns the answers, and why the machine was needed.
@@ -147,22 +147,21 @@ fn an_import_from_an_agent_takes_nothing_from_the_evaluator() {
     }
 }
 
-fn a_name_that_depends_on_the_order_of_loading_is_left_to_the_machine() {
+fn a_name_means_what_the_machine_has_imported() {
     let text = "
         :- use_module(one).
         :- use_module(two).
         :- use_module(three).
-        :- use_module(four).
         made(X) :- assertz(edges(made, X)).
         edge(X) :- catch(edges([], X), _, X = none).";
     let files = [
         ("one.pl", ":- module(one, [both/1]). both(one)."),
         ("two.pl", ":- module(two, [both/1]). both(two)."),
-        ("three.pl", "twice(three). one:added(three)."),
-        ("four.pl", "twice(four)."),
+        ("three.pl", "one:added(three)."),
     ];
-    let (_, fallbacks) = solved(text, &files, &["both(X)", "twice(X)", "edge(X)"]);
-    assert_eq!(fallbacks, ["both/1", "twice/1", "edges/2"]);
+    let (answers, fallbacks) = solved(text, &files, &["both(X)", "one:added(X)", "edge(X)"]);
+    assert_eq!(answers, ["X = two", "X = three", "X = none"]);
+    assert_eq!(fallbacks, ["added/1", "edges/2"]);
 }
 
 fn a_predicate_that_a_handler_loads_anew_has_its_new_clauses() {
@@ -193,15 +192,8 @@ fn a_file_of_which_nothing_is_imported_is_not_loaded() {
     assert_eq!(solved(text, &LENDER, &["q(X)"]).0, ["X = none"]);
 }
 
-/// Programs for 0.4.0 may rely on them.
-fn names_that_only_the_evaluator_finds_keep_their_meaning() {
-    let text = "
-        :- use_module(library(synod)).
-        :- use_module(keeper).
-        phrase(hello, bonjour).
-        both(X, L) :- phrase(hello, X), findall(Y, kept(Y), L).";
+fn facts_that_a_module_keeps_to_itself_are_unknown_in_each_run() {
+    let text = ":- use_module(keeper).\nq(X) :- catch(kept(X), error(existence_error(_, _), _), X = none).";
     let keeper = ":- module(keeper, []).\n:- use_module(library(synod)).\n:- replicated(kept/1).";
-    let files = vec![("keeper.pl", keeper.into())];
-    let mut node = Node::start(text, Options { files, ..Options::side() });
-    assert_eq!(node.query("both(X, L)").0, ["X = bonjour, L = []"], "{:?}", node.fallbacks);
+    assert_eq!(solved(text, &[("keeper.pl", keeper)], &["q(X)"]).0, ["X = none"]);
 }

@@ -10,6 +10,7 @@ use synod_prolog::frame::{End, GoalKind, Limits, ToEngine};
 use synod_term::Term;
 
 crate::tests! {
+    a_run_that_only_reports_a_failure_commits_nothing
     generated_goals_have_the_answers_that_the_machine_gives
     generated_handlers_do_what_the_machine_does
     answers_before_a_goal_needs_the_machine_are_sent_once
@@ -457,4 +458,26 @@ fn an_engine_that_waits_has_no_time_limit() {
     // Nothing tells of a limit that does not strike.
     std::thread::sleep(std::time::Duration::from_millis(900));
     assert_eq!(node.query("p(X)").0, ["X = 1"]);
+}
+
+/// The program changes a library's predicate in the machine alone, as a fault of Synod might.
+fn a_run_that_only_reports_a_failure_commits_nothing() {
+    let program = "
+        :- use_module(library(synod)).
+        :- replicated(entered/1).
+        :- initialization(( synod_own:undefine(user, memberchk, 2), G =.. [assertz, memberchk(_, _)], G )).
+        enter(User) :- ( memberchk(User, [ada]) -> true ; User == eve -> fail ; _ is 1/0 ), assertz(entered(User)).
+        on(event(_, _, knock(User))) :- enter(User).";
+    let mut node = Node::start(program, Options::agent());
+    node.events(&["knock(ada)", "knock(eve)", "knock(mallory)"]);
+    assert_eq!(node.facts("entered", 1), ["entered(ada)"]);
+    let failures = node.failures();
+    assert!(
+        failures.len() == 2 && failures.iter().all(|it| it.contains("fault of Synod")),
+        "{failures:?}"
+    );
+    let mut node = Node::start(program, Options::side());
+    let (answers, end) = node.transact("enter(mallory)");
+    assert!(answers.is_empty() && format!("{end:?}").contains("fault of Synod"), "{end:?}");
+    assert_eq!(node.facts("entered", 1), [""; 0]);
 }

@@ -103,7 +103,7 @@ on(event(_, _, run)) :- assertz(insect(ant)), assertz(insect(bee)), ( {goal} ; t
         let mut node = Node::start(&program, Options::side());
         node.assert("insect(ant)");
         node.assert("insect(bee)");
-        node.query(&goal);
+        node.query(&format!("( {goal} ; true )"));
         assert_eq!(node.printed(), wanted, "{goal}");
         assert!(node.facts("insect", 1).is_empty(), "{goal}");
     }
@@ -255,9 +255,7 @@ fn every_term_comes_back_as_it_was() {
         assert_eq!(stored, term(&format!("p(({text}))")), "{text}");
     }
     assert_eq!(
-        all(&mut node, "X is 1 rdiv 3, assertz(q(x, X)), q(x, Y), Z is Y * 3")[0]
-            .rsplit(", ")
-            .next(),
+        all(&mut node, "assertz(q(x, 1 rdiv 3)), q(x, Y), Z is Y * 3")[0].rsplit(", ").next(),
         Some("Z = 1")
     );
 }

@@ -89,7 +89,7 @@ fn a_modules_operators_are_its_own_but_for_those_that_it_exports() {
     let program = "
 :- use_module(library(synod)).
 :- dynamic(hates/2).
-:- dynamic(likes/2).
+:- dynamic(likes/3).
 :- use_module(FILE).
 :- dynamic(hates/2).
 q(X) :- a likes X.

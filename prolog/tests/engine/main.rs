@@ -12,6 +12,7 @@
 
 mod agent;
 mod arguments;
+mod builtins;
 mod clauses;
 mod control;
 mod conversions;
@@ -100,6 +101,7 @@ fn main() -> ExitCode {
     let all = [
         agent::TESTS,
         arguments::TESTS,
+        builtins::TESTS,
         clauses::TESTS,
         control::TESTS,
         conversions::TESTS,

@@ -7,7 +7,7 @@ use super::oracle::{Random, seeds};
 use synod_core::command::Command;
 use synod_core::kb::ORDERED;
 use synod_core::level::Level;
-use synod_prolog::activity::attempt_goal;
+use synod_prolog::activity::{Commit, attempt_goal};
 use synod_prolog::frame::*;
 
 crate::tests! {
@@ -247,9 +247,9 @@ fn what_would_act_outside_is_left_out_before_it_acts() {
 
 fn attempts_of_activities_share_an_engine_unless_they_write() {
     let mut node = start(Options::side());
-    for is_atomic in [true, false] {
+    for (commit, is_atomic) in [(Commit::Result, true), (Commit::Each, false)] {
         let members = ["some(2)", "assertz(p(1, 1))", "some(4)"].map(|work| {
-            let term = attempt_goal(term(work), 1, is_atomic).encode().unwrap();
+            let term = attempt_goal(term(work), 1, commit).encode().unwrap();
             Member { goal: GoalText::Term { term }, ..member("", GoalKind::Call) }
         });
         let before = node.state.index();
@@ -283,9 +283,15 @@ fn each_member_has_its_own_caller_and_limits() {
     assert_eq!(node.facts("r", 2), ["r(ada,0)", "r(bob,0)"]);
 
     let some = member("some(N)", GoalKind::Query);
-    let members = [of("ada", some.clone()), some.clone(), Member { chunk: 1, ..some }];
-    let wanted = ["N = 1 ; N = 2", "N = 1 ; N = 2 ; N = 3", "N = 1 ; More"];
+    let page = of("ada", Member { chunk: 2, ..some.clone() });
+    let members = [page, some.clone(), Member { chunk: 1, ..some.clone() }];
+    let wanted = ["N = 1 ; N = 2 ; More", "N = 1 ; N = 2 ; N = 3", "N = 1 ; More"];
     assert_eq!(all_told(&run(&mut node, &members)), wanted);
+    // The limit of an export is for answers that there are, and not for a search that goes on without finding any.
+    let members = [some, member("some(N), N < 3", GoalKind::Query)].map(|it| of("ada", it));
+    let told = all_told(&run(&mut node, &members));
+    assert!(told[0].contains("error(resource_error(answer_count),"), "{told:?}");
+    assert!(told[1].starts_with("N = 1 ; N = 2") && !told[1].contains("error"), "{told:?}");
 
     let members = transactions(&["add(2, 1, _)", "spin {}"]).into_iter();
     send(&mut node, &members.map(|it| of("ada", it)).collect::<Vec<_>>(), 0);

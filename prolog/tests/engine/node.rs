@@ -332,7 +332,7 @@ impl Node {
             base: None,
             sequence: w.into_vec(),
             time: 0,
-            level: 4,
+            level: self.state.level().0.max(4),
         }
     }
 

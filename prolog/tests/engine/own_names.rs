@@ -1,4 +1,4 @@
-//! A program keeps its predicates that have the names of Synod's, whatever the libraries come to export.
+//! A program keeps its predicates that have the names of imported ones, whatever the libraries come to export.
 
 use super::node::{Node, Options, error_of};
 use synod_prolog::frame::FromEngine;
@@ -9,6 +9,9 @@ crate::tests! {
     a_goal_can_assert_each_name
     a_handler_calls_what_was_consulted
     one_module_has_its_own_and_another_the_librarys
+    no_order_of_directives_lets_a_library_win
+    goals_that_libraries_expand_may_be_the_programs
+    a_predicate_is_not_replaced_by_another_file
 }
 
 const IMPORTS: &str = ":- use_module(library(synod)).\n:- use_module(library(synod_test)).\n";
@@ -132,4 +135,113 @@ fn a_handler_calls_what_was_consulted() {
     node.events(&["ask"]);
     assert_eq!(node.failures(), ["failed"]);
     assert_eq!(node.printed(), "");
+}
+
+fn start(text: &str, files: &[(&'static str, &str)], evaluates: bool) -> Node {
+    let files = files.iter().map(|(name, text)| (*name, text.as_bytes().to_vec())).collect();
+    let text = format!(":- use_module(library(synod)).\n{text}");
+    Node::start(&text, Options { evaluates, files, ..Options::side() })
+}
+
+/// Starts the program with the evaluator, and without it.
+fn both(text: &str, files: &[(&'static str, &str)]) -> [Node; 2] {
+    [true, false].map(|evaluates| start(text, files, evaluates))
+}
+
+fn no_order_of_directives_lets_a_library_win() {
+    let files = [
+        (
+            "teams.pl",
+            ":- module(teams, [member/2]). :- use_module(library(synod)). :- replicated(member/2).",
+        ),
+        ("lender.pl", ":- module(lender, [member/2]). member(1, _)."),
+        ("plain.pl", ":- use_module(library(lists))."),
+    ];
+    let imports = [
+        "use_module(library(lists))",
+        "use_module(library(lists), [member/2])",
+        "use_module(library(lists), [])",
+        "use_module(plain)",
+        "initialization(use_module(library(lists)))",
+    ];
+    let owns = ["member(a, b).", ":- dynamic(member/2).", ":- replicated(member/2)."];
+    // Clauses with the name of a replicated predicate are refused in any module.
+    let with_lender = [owns[0], owns[1]].map(|own| (own, "use_module(lender)"));
+    let owns = owns.into_iter().chain([":- use_module(teams)."]);
+    for (own, import) in owns.flat_map(|own| imports.map(|it| (own, it))).chain(with_lender) {
+        let import = format!(":- {import}.");
+        for (first, second) in [(own, &*import), (&import, own)] {
+            let text = format!("{first}\nbetween.\n{second}\nenters(X) :- member(X, [1]).");
+            let mut node = start(&text, &files, true);
+            // A global variable sends the goal to the machine.
+            for first in ["true", "bb_put(k, 1)"] {
+                let goal = format!(
+                    "{first}, \\+ enters(_), \\+ member(_, [1]), G = member(_, [1]), \\+ G"
+                );
+                let (answers, end) = node.query(&goal);
+                assert_eq!(answers.len(), 1, "{text}, {first}: {end:?}");
+            }
+        }
+    }
+}
+
+fn goals_that_libraries_expand_may_be_the_programs() {
+    for (name, before, import) in [
+        ("format", "", ""),
+        ("phrase", "", ""),
+        ("format", "a, ", ""),
+        ("phrase", "a, ", ""),
+        ("format", "", ":- use_module(library(swi))."),
+        ("limit", "", ":- use_module(library(swi))."),
+        ("in", "", ":- use_module(library(clpz))."),
+    ] {
+        let rules = format!(
+            "{import}\n{name}({before}\"Emma\", [hardback]).\nword --> [1].\n\
+             direct(X) :- {name}({before}\"Emma\", X).\n\
+             closure(X) :- maplist({name}({before}\"Emma\"), [X]).\n\
+             built(X) :- G =.. [{name}, {before}\"Emma\", X], G."
+        );
+        let module = format!(":- module(m, [direct/1, closure/1, built/1]).\n{rules}");
+        let other = ":- module(other, [parsed/1]).\nword --> [1].\nparsed(X) :- phrase(word, X), format(\"\", []).";
+        let files = [("m.pl", &*module), ("other.pl", other)];
+        for text in [&*rules, ":- use_module(m)."] {
+            for mut node in both(&format!("{text}\n:- use_module(other)."), &files) {
+                let (answers, end) = node.query("direct(X), closure(X), built(X), parsed(L)");
+                assert_eq!(answers, ["X = [hardback], L = [1]"], "{text} {rules}: {end:?}");
+            }
+        }
+    }
+    let text = "format(a, b, c). phrase(a, b, c). word --> [1]. p(L) :- phrase(word, L), format(\"~w\", [L]).";
+    for mut node in both(text, &[]) {
+        assert_eq!((node.query("p(L)").0, node.printed()), (vec!["L = [1]".into()], "[1]".into()));
+    }
+    for mut node in
+        both(":- replicated([format/2, phrase/2]).\np(X, Y) :- format(a, X), phrase(a, Y).", &[])
+    {
+        node.assert("format(a, 1)");
+        node.assert("phrase(a, 2)");
+        assert_eq!(node.query("p(X, Y)").0, ["X = 1, Y = 2"]);
+    }
+}
+
+fn a_predicate_is_not_replaced_by_another_file() {
+    let launch = |text: &str, other: &str| {
+        let files = vec![("other.pl", other.into())];
+        let text = format!(":- use_module(library(synod)).\n{text}");
+        Node::launch(&text, Options { files, ..Options::side() })
+    };
+    for (text, why) in [
+        ("p(1).\nq.\n:- ensure_loaded(other).", "p/1 also has clauses in"),
+        (":- ensure_loaded(other).\np(1).", "p/1 also has clauses in other.pl"),
+        ("r(1).\nq.\n:- replicated(r/1).", "r/1 is replicated"),
+    ] {
+        let FromEngine::NotLoaded { problems, .. } = launch(text, "p(2).").next_frame() else {
+            panic!("{text} was loaded")
+        };
+        assert!(problems.iter().any(|it| it.text.contains(why)), "{problems:?}");
+    }
+    let shared = ":- multifile(p/1).\np(1).\n:- ensure_loaded(other).";
+    let mut node = launch(shared, ":- multifile(p/1).\np(2).");
+    assert!(matches!(node.next_frame(), FromEngine::Loaded { .. }));
+    assert_eq!(node.query("p(X)").0, ["X = 1", "X = 2"]);
 }

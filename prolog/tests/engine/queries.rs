@@ -14,7 +14,7 @@ crate::tests! {
     a_query_that_cannot_be_read_says_where
     errors_of_goals_are_rendered
     an_answer_that_cannot_be_told_is_an_error_of_its_goal
-    a_query_writes_in_transactions_of_their_own
+    a_query_that_writes_is_one_transaction
     a_transaction_runs_again_on_conflict
     a_transaction_whose_fate_is_unknown_says_so
     operators_of_the_program_are_known_in_queries
@@ -157,12 +157,14 @@ fn an_answer_that_cannot_be_told_is_an_error_of_its_goal() {
     assert_eq!(node.query("X = 1").0, ["X = 1"]);
 }
 
-fn a_query_writes_in_transactions_of_their_own() {
+fn a_query_that_writes_is_one_transaction() {
     let mut node = Node::start(BANK, Options::side());
     let (answers, end) = node.query("assertz(account(a, 1)), assertz(account(b, 2)), fail");
     assert_eq!((answers.len(), end), (0, End::False));
+    assert!(node.proposals.is_empty());
+    node.query("assertz(account(a, 1)), assertz(account(b, 2))");
     assert_eq!(node.facts("account", 2), ["account(a,1)", "account(b,2)"]);
-    assert_eq!(node.proposals.len(), 2);
+    assert_eq!(node.proposals.len(), 1);
     // The next goal sees what another client has written.
     node.assert("account(c, 3)");
     let (answers, _) = node.query("retract(account(X, N)), N >= 2");
@@ -218,8 +220,8 @@ fn the_enumeration_of_a_call_sees_what_was_there_when_it_was_made() {
     let program =
         ":- use_module(library(synod)). :- use_module(library(lists)). :- replicated([p/1, q/1]).";
     let mut node = Node::start(program, options);
-    // Each write is a transaction, which changes the replica at once.
-    let goal = "p(X), X < 20, Y is X+1000, assertz(p(Y)), retract(p(X)), fail";
+    // Each transaction changes the replica at once.
+    let goal = "p(X), X < 20, Y is X+1000, transaction(( assertz(p(Y)), retract(p(X)) )), fail";
     assert_eq!(node.query(goal), (vec![], End::False));
     assert_eq!(node.facts("p", 1).len(), 300);
     let goal = "findall(X, p(X), L), length(L, N), L = [A|_]";

@@ -92,10 +92,7 @@ fn each_goal_that_writes_is_followed_by_its_note() {
     node.query("assertz(p(2)), transaction(add(1))");
     let (call, goal) = ("(call(add,1),0,local,[],[])", "(goal(assertz,1),0,local,[],[])");
     let query = "(goal(',',2),0,local,[],[])";
-    assert_eq!(
-        committed(&mut node),
-        ["count(1)", call, "p(1)", goal, "p(2)", query, "count(2)", query]
-    );
+    assert_eq!(committed(&mut node), ["count(1)", call, "p(1)", goal, "p(2)", "count(2)", query]);
 
     for rest in ["scratch :- add(1).\n", SCRATCH] {
         let mut node = start(&[RECORD, rest], Options::side());

@@ -7,7 +7,7 @@ use synod_prolog::frame::Loaded;
 
 crate::tests! {
     where_a_string_is_told_from_a_list_there_is_a_warning
-    each_switch_of_the_dialect_is_a_warning_at_its_cause
+    an_import_that_switches_the_dialect_has_a_note
     other_results_than_in_swi_prolog_are_warnings
     dynamic_rules_sort_and_divide_as_static_ones
     types_of_characters_are_those_of_swi_prolog_or_a_warning
@@ -21,36 +21,17 @@ crate::tests! {
 }
 
 /// Returns the warnings of a program; of one about a switch of the dialect, only its cause.
-pub(crate) fn causes(program: &str) -> Vec<String> {
+fn causes(program: &str) -> Vec<String> {
     let cause = |text: &str| text.split(" imports library(swi)").next().unwrap().to_owned();
     warnings(program).iter().map(|(_, _, text)| cause(text)).collect()
 }
 
-fn each_switch_of_the_dialect_is_a_warning_at_its_cause() {
-    for (clause, place, cause) in [
-        ("p(L, X) :-\n    last(L, X).\nq :- atom_number(a, _).", (3, 5), "the call of last/2"),
-        ("p(X) :- between(1, inf, X).", (2, 9), "the call of between/3"),
-        ("p(X) :- X is msb(4)/2.", (2, 14), "the call of msb/1"),
-        ("p :- format(\"a\", []).", (2, 6), "the call of format/2"),
-        ("p(X) :- char_type(X, space).", (2, 9), "the call of char_type/2"),
-        (":- use_module(library(dcg/basics)).", (2, 23), "library(dcg/basics)"),
-    ] {
-        let found = warnings(&format!("first(X) :- between(1, 2, X).\n{clause}\n"));
-        let [(line, column, text)] = found.as_slice() else { panic!("{clause}: {found:?}") };
-        assert_eq!((*line, *column), place, "{clause}");
-        assert!(text.starts_with(&format!("{cause} imports library(swi)")), "{text}");
-        assert!(text.contains("`:- use_module(library(swi)).`"), "{text}");
-    }
-    // The declaration ends the warning, and changes no answer.
-    let program = "unused(X) :- last([a], X).\np(L, A) :- sort([2.0, 1], L), atom_concat(a, 1, A).";
-    let declared = format!(":- use_module(library(swi)).\n{program}");
-    assert_eq!(warnings(&declared), []);
-    for program in [program, &declared] {
-        assert_eq!(
-            Node::start(program, Options::side()).query("p(L, A)").0,
-            ["L = [1,2.0], A = a1"]
-        );
-    }
+fn an_import_that_switches_the_dialect_has_a_note() {
+    let program = "first(X) :- between(1, 2, X).\n:- use_module(library(dcg/basics)).\n";
+    let found = warnings(program);
+    let [(2, 23, text)] = found.as_slice() else { panic!("{found:?}") };
+    assert!(text.starts_with("library(dcg/basics) imports library(swi)"), "{text}");
+    assert_eq!(warnings(&format!(":- use_module(library(swi)).\n{program}")), []);
 }
 
 fn other_results_than_in_swi_prolog_are_warnings() {
@@ -71,7 +52,7 @@ fn other_results_than_in_swi_prolog_are_warnings() {
     }
     let meant =
         r#"p(N, X) :- X is float(N)/2, write([a,b]), write([a,N]), format("~s ~w", ["Ann", N])."#;
-    assert_eq!(causes(meant), ["the call of format/2"]);
+    assert_eq!(warnings(meant), []);
 }
 
 fn dynamic_rules_sort_and_divide_as_static_ones() {
@@ -92,10 +73,10 @@ learn :- assertz((half(X) :- X is 4/2)), assertz((set(L) :- setof(P, J^price(J, 
 
 fn types_of_characters_are_those_of_swi_prolog_or_a_warning() {
     let (space, upper) = ("s(C) :- char_type(C, space).\n", "u(C) :- char_type(C, upper(_)).\n");
-    let both = format!("{space}{upper}");
+    let both = format!(":- use_module(library(swi)).\n{space}{upper}");
     let mut node = Node::start(&both, Options::side());
     assert_eq!(node.query("s(' '), u('A'), \\+ u(a), \\+ u('1')").0, ["true"]);
-    assert_eq!(causes(&both), ["the call of char_type/2"]);
+    assert_eq!(Node::start(space, Options::side()).query("s(' '), \\+ s(a)").0, ["true"]);
     let found = warnings(upper);
     assert!(matches!(&*found, [(1, _, text)] if text.contains("every character")), "{found:?}");
     assert_eq!(warnings(&format!(":- use_module(library(charsio)).\n{upper}")), []);
@@ -153,8 +134,6 @@ fn codes_for_a_grammar_with_text_are_a_warning() {
     for (before, cause) in [
         (":- use_module(library(swi)).", None),
         (":- use_module(library(dcg/basics)).", Some("library(dcg/basics)")),
-        ("q :- writeln(hi).", Some("the call of writeln/1")),
-        ("q :- format(\"~w\", hi).", Some("the call of format/2")),
         (":- set_prolog_flag(double_quotes, codes).", None),
     ] {
         assert_eq!(causes(&format!("{before}\n{program}")), cause.as_slice(), "{before}");

@@ -25,9 +25,10 @@ const SHARED: &str = "workflows agent conversions counters deaths docs explanati
 const FOR_SCRYER: &str = "the_program_may_change_how_strings a_load_that_runs_away memory_without_end renewal_is_asked \
     a_panic_of the_examples_of_library_cbor the_checker_answers the_evaluator_computes what_synod_0_3 a_check_of_a_range a_program_has_the_same_clauses answers_are_those_of_scryer \
     a_goal_leaves_nothing answers_look_as a_query_that_cannot_be_read errors_of_goals an_answer_that_cannot_be_told \
-    a_call_is_answered_in_encoded tables_are_complete_when a_table_with_modes";
+    a_call_is_answered_in_encoded tables_are_complete_when a_table_with_modes a_compound_is_read_whole";
 /// The same for the tests of other modules that are shared.
-const ALSO: &str = "operators_of_the_file operators_count who_surely_has declarations_are_told a_module_of_the_space_is one_module_has_its_own";
+const ALSO: &str = "operators_of_the_file operators_count who_surely_has declarations_are_told a_module_of_the_space_is one_module_has_its_own \
+    a_predicate_is_not_replaced";
 
 pub(crate) fn is_shared(test: &str) -> bool {
     let [_, module, name] = test.split("::").collect::<Vec<_>>()[..] else { return false };
@@ -145,7 +146,7 @@ fn no_way_leads_around_replicated_predicates() {
     check(
         &mut side(""),
         r"
-        atom_concat(asse, rt, G), call(G, p(1)), m:asserta((user:p(0) :- true)), fail ⇒ false
+        atom_concat(asse, rt, G), call(G, p(1)), m:asserta((user:p(0) :- true)) ⇒ G = assert
         predicate_property(p(_), number_of_clauses(N)), clause(p(X), B) ⇒ N = 2, X = 0, B = true ; N = 2, X = 1, B = true
         with_output_to(atom(A), listing(p/1)) ⇒ A = 'p(0).\np(1).\n'
         assertz(fact(a)), with_output_to(atom(A), listing(fact/1)) ⇒ A = ':- dynamic fact/1.\n\nfact(a).\n\n'

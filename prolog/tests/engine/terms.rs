@@ -1,8 +1,10 @@
 //! The order of terms and their variables, where lists begin with characters.
 
 use super::node::{Node, Options};
+use synod_prolog::frame::FromEngine;
 
 crate::tests! {
+    a_compound_is_read_whole_or_not_at_all
     lists_that_begin_with_characters_are_terms_like_others
     large_and_cyclic_terms_are_ordered
     dynamic_rules_keep_their_goals
@@ -145,4 +147,35 @@ fn rounding_and_shifting_keep_the_sign() {
             }
         }
     }
+}
+
+fn a_compound_is_read_whole_or_not_at_all() {
+    let row = |n: usize| format!("f(row({}))", vec!["1"; n].join(","));
+    let mut node = Node::start("q.", Options::side());
+    let path = node.folder().join("rows.pl");
+    for n in [255, 256, 300] {
+        let row = row(n);
+        std::fs::write(&path, format!("é. {row}. last.")).unwrap();
+        for goal in [
+            format!("{row} = f(_R)"),
+            format!("read_from_chars(\"{row}.\", f(_R))"),
+            format!("read_term_from_chars(\"{row}.\", f(_R), [])"),
+            format!("term_to_atom(f(_R), '{row}')"),
+            format!("open_string(\"{row}.\", _S), read(_S, f(_R))"),
+            format!("open({path:?}, read, _S), read(_S, _), read(_S, f(_R)), read(_S, last)"),
+            "consult(rows), f(_R)".to_owned(),
+        ] {
+            let (answers, end) =
+                node.query(&format!("findall(A, ( {goal}, functor(_R, _, A) ), [N])"));
+            match n {
+                255 => assert!(answers.concat().ends_with("N = 255"), "{goal}: {end:?}"),
+                _ => {
+                    assert!(format!("{end:?}").contains("max_arity"), "{goal}: {answers:?} {end:?}")
+                }
+            }
+        }
+    }
+    let mut node = Node::launch(&format!("q.\n{}.", row(300)), Options::side());
+    let FromEngine::NotLoaded { problems, .. } = node.next_frame() else { panic!("loaded") };
+    assert_eq!((problems[0].line, problems[0].column), (2, 3), "{problems:?}");
 }

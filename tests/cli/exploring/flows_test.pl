@@ -12,7 +12,8 @@ test(signals) :-
 test(early_signals) :-
     signal_workflow(a, answer(1)), signal_workflow(b, answer(2)), \+ pending(_),
     start_workflow(a, ask(_)), ended(a, ok(ask(1))),
-    elapse(2*86400), start_workflow(b, ask(_)), elapse(10), ended(b, error(failed)).
+    catch(( elapse(2*86400), fail ), Unclaimed, true), nonvar(Unclaimed),
+    start_workflow(b, ask(_)), ended(b, ok(ask(2))).
 test(cancelled) :- start_workflow(n, nap), cancel_workflow(n), ended(n, error(cancelled)).
 test(in_a_transaction) :- transaction(( start_workflow(n, nap), \+ pending(_) )), expect(pending(time(n, 60))).
 test(caught) :-

@@ -78,7 +78,7 @@ pub(super) fn restore_cluster(round: &mut Round<'_>) -> Checked<Outcome> {
         }
     }
     for customer in forgotten {
-        round.command(backup.replica, &["forget", &customer])?;
+        round.command(backup.replica, &["forget", &customer, "--abandon"])?;
     }
     Ok(Outcome::Done)
 }

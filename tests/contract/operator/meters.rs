@@ -58,6 +58,11 @@ pub(super) fn keep_busy(replicas: &Replicas, sent: &Sent, is_over: &AtomicBool) 
 pub(super) fn before(round: &mut Round<'_>) -> Checked {
     for n in (0..LISTED).filter(|n| !has_tunnel(round.replicas, *n)).collect::<Vec<_>>() {
         let (name, port) = (name(n), round.replicas.port(n).to_string());
+        // A restored replica has its tunnel, switched off.
+        if round.replicas.synod(n, &["tunnel", "list"]).stderr.contains("switched off") {
+            round.must(n, &["tunnel", "change", &name, "--on"])?;
+            continue;
+        }
         round.must(
             n,
             &[

@@ -101,6 +101,17 @@ impl Round<'_> {
     /// Starts the cluster, and deploys the first version.
     fn open_shop(&mut self) -> Checked {
         (0..LISTED).for_each(|n| self.replicas.start(n));
+        // Released versions create the space unasked.
+        let must_ask = eventually(|| {
+            let ran = self.replicas.synod(0, &["status", "--ready"]);
+            let waits = format!("{ran:?}").contains("synod space create");
+            Rule::ReadyServes
+                .demand(waits || ran.code == 0, || format!("r0 finds no others: {ran:?}"))?;
+            Ok(waits)
+        })?;
+        if must_ask {
+            self.must(0, &["space", "create", SHOP])?;
+        }
         self.wait_ready()?;
         if !self.replicas.has_declarations {
             let (path, secret) = (self.write(&Version::first()), self.replicas.pay_secret());

@@ -61,7 +61,7 @@ pub(super) fn scale(round: &mut Round<'_>) -> Checked<Outcome> {
     round.wait_ready()?;
     for n in further {
         let asked = round.any_replica();
-        round.must(asked, &["space", "remove", &name(n)])?;
+        round.must(asked, &["space", "remove", &name(n), "--yes"])?;
         // Kubernetes keeps the volumes of the pods that it removes.
         if round.rng.one_in(2) {
             round.note(&format!("the volume of r{n} is deleted"));
@@ -80,7 +80,7 @@ pub(super) fn forget(round: &mut Round<'_>) -> Checked<Outcome> {
     let oldest =
         sent.iter().find(|(_, it)| (it.request, it.effect) == (Request::Register, Effect::Owed));
     let (id, n) = (oldest.map_or(new, |(id, _)| *id), round.any_replica());
-    let outcome = round.command(n, &["forget", &id.to_string()])?;
+    let outcome = round.command(n, &["forget", &id.to_string(), "--abandon"])?;
     if outcome == Outcome::Done {
         round.clients.sent().get_mut(&id).unwrap().effect = Effect::Forgotten;
     }

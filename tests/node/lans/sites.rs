@@ -98,8 +98,13 @@ fn the_commands_of_the_page_join_two_sites_and_a_laptop() {
     site(&places, "b2", &ticket, "");
     places.synod("b2", "tunnel exclude home 192.168.1.31");
     places.synod("b2", "tunnel change home --port 9302");
-    site(&places, "b2", &ticket, "--site south");
+    places.synod("b2", "tunnel change home --site south");
+    let ports = places.tunnel("b2")["ports"].clone();
+    site(&places, "b2", &ticket, "");
+    let (has_joined, why) = places.try_synod("b2", &format!("site join {ticket} --site north"));
+    assert!(!has_joined && why.contains("stays as it is"), "{why}");
     let tunnel = places.tunnel("b2");
+    assert_eq!(tunnel["ports"], ports);
     assert_eq!(
         (&tunnel["rules"][0]["device"], &tunnel["site"]),
         (&json!("192.168.1.31"), &json!("south"))

@@ -29,6 +29,7 @@ impl Door {
 pub(super) fn with_replicas(test: &str, last: &[&str], body: impl FnOnce([Door; 3])) {
     in_namespace(test, "true", || {
         let doors = [0, 1, 2].map(|n| replica(World::new(), n, if n == 2 { last } else { &[] }));
+        doors[0].world.form_cluster("s");
         doors.iter().for_each(Door::wait_ready);
         body(doors);
     });

@@ -158,6 +158,21 @@ fn a_node_that_accepts_nothing_runs_nothing_of_others() {
 }
 
 #[test]
+fn a_stopped_standby_returns_with_the_next_deployment_of_any_version() {
+    with_replicas(
+        "web::deploy::a_stopped_standby_returns_with_the_next_deployment_of_any_version",
+        &[],
+        |[a, b, _c]| {
+            for text in ["edition(1).", "edition(2).", "edition(2)."] {
+                a.world.run_ok(["deploy", &edition(&a.world, text)]);
+                b.node.wait_agent("app", |it| it["state"] == "standby");
+                b.world.run_ok(["agent", "stop", "app"]);
+            }
+        },
+    );
+}
+
+#[test]
 fn a_node_by_itself_starts_what_was_deployed_to_it() {
     let Door { world, node, at } = Door::open();
     for text in ["edition(1).", "edition(2)."] {
@@ -252,11 +267,13 @@ fn usual_mistakes_are_named_and_a_removed_agent_is_not_waited_for() {
         assert!(ran.code == code && ran.stderr.contains(text), "{ran:?}");
     };
     says(&[&file], 2, "--with my list.csv");
-    says(&[&file, "--with", &data, "--agent", "copy"], 0, "app has the same program");
-    world.run_ok(["deploy", "remove", "copy"]);
+    says(&[&file, "--with", &data, "--agent", "copy"], 2, "app has the same program");
     world.run_ok(["broadcast", "--wait", "tick"]);
     says(
-        &[&world.program("app.pl", ":- use_module(library(synod)).\n:- replicated(seen/2).\n")],
+        &[
+            &world.program("app.pl", ":- use_module(library(synod)).\n:- replicated(seen/2).\n"),
+            "--confirm=open,arity",
+        ],
         0,
         "seen/1",
     );

@@ -41,6 +41,7 @@ fn a_replica_without_a_permission_leaves_the_agent_alone_and_work_waits() {
         let (provider, grant) = (Provider::new(|_| "200 OK"), ["--allow-http", "127.0.0.1"]);
         let [a, b, c] =
             [0, 1, 2].map(|n| replica(World::new(), n, &grant[..2 * usize::from(n == 0)]));
+        a.world.form_cluster("s");
         [&a, &b, &c].into_iter().for_each(Door::wait_ready);
         a.world.run_ok(["deploy", &shop(&a.world, &provider, "")]);
         waits_for(&b.world, "--allow-http 127.0.0.1");
@@ -179,6 +180,7 @@ fn a_new_volume_gets_its_placed_agent_back_unless_that_was_stopped() {
     let test = "web::needs::a_new_volume_gets_its_placed_agent_back_unless_that_was_stopped";
     in_namespace(test, "true", || {
         let [a, b, c] = [0, 1, 2].map(|n| replica(World::new(), n, &[]));
+        a.world.form_cluster("s");
         [&a, &b, &c].into_iter().for_each(Door::wait_ready);
         let file = edition(&a.world, "app.pl", 1);
         let is_recorded = |agent: &str| {
@@ -215,6 +217,7 @@ fn a_replica_outlives_the_troubles_of_its_agent() {
         };
         worlds.iter().for_each(|it| drop(edition(it, "app.pl", 1)));
         let [a, b, c] = [0, 1, 2].map(|n| start(n, &[]));
+        worlds[0].form_cluster("s");
         (0..3).for_each(is_ready);
         c.down();
         wait_for("another holder", || {

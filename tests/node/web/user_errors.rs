@@ -87,8 +87,9 @@ fn a_user_gets_an_id_and_the_log_gets_the_error_with_its_place() {
         }
         assert_eq!(door.node.query(engine, "pay(Who, _)"), ["Who = ada"]);
         let few = |of| door.rpc(&bob, &format!("{engine}/few"), "", &format!(r#"{{"of":{of}}}"#)).1;
-        assert_eq!(few(3), r#"{"answers":[{"n":1},{"n":2}],"capped":true}"#);
-        assert_eq!(few(1), r#"{"answers":[{"n":1}]}"#);
+        let cut = few(3);
+        assert!(cut.contains("too_large") && cut.contains("more than the 2 answers"), "{cut}");
+        assert_eq!(few(2), r#"{"answers":[{"n":1},{"n":2}]}"#);
         let token = door.token(&["--role", "ask"]);
         for (by, export, status, text) in [
             (&bob, "deny", 409, "Not now."),

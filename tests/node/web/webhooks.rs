@@ -162,12 +162,17 @@ fn a_request_without_the_right_signature_reaches_no_engine_and_learns_nothing() 
     }
     assert_eq!(door.send("POST /v1/rpc/app/take", &[&right], &body).0, 401);
     assert_eq!(door.rpc(&token, "app/take", "", &body).0, 403);
+    for path in ["app/take", "app/none", "none/take"] {
+        let said = door.hook(path, &right, &" ".repeat((1 << 20) + 1));
+        assert_eq!(said, "413 a delivery can have at most 1024 KiB");
+    }
     assert_eq!(door.node.get("/v1/status")["goals"]["engines"], 0);
     let told = door.node.get("/v1/calls").to_string();
     assert!(
         told.contains("does not match") && told.contains("5 minutes") && !told.contains(SECRET),
         "{told}"
     );
+    assert!(told.contains("larger than 1 MiB"), "{told}");
     let (_, said) = door.ask(&token, "POST /v1/transact", &json!({"goal": "take(bug)"}));
     assert!(said.to_string().contains("permission_error"), "{said}");
 
@@ -216,6 +221,7 @@ fn a_delivery_happens_once_on_all_members_through_deploy_and_restart() {
             replica(world, n, &["--accept=deploys", &flag][..if n < 2 { 2 } else { 1 }])
         };
         let doors = [0, 1, 2].map(|n| start((n, World::new())));
+        doors[0].world.form_cluster("s");
         doors.iter().for_each(Door::wait_ready);
         let deploy =
             |text: &str| doors[0].world.run_ok(["deploy", &doors[0].world.program("app.pl", text)]);
@@ -243,6 +249,10 @@ fn a_delivery_happens_once_on_all_members_through_deploy_and_restart() {
         wait_for("the calls of all members", || {
             doors[2].node.get("/v1/calls?whole=true&agent=app")["exports"][0]["outcomes"]["ok"]
                 == 18
+        });
+        assert!(doors[2].deliver("github", "big", &" ".repeat((1 << 20) + 1)).starts_with("413"));
+        wait_for("the member with the agent to list it", || {
+            doors[2].node.get("/v1/calls?whole=true&agent=app").to_string().contains("larger than")
         });
         deploy(&PROGRAM.replace("take(+what", "take(+renamed"));
         let doors: Vec<_> = doors.map(Door::stop).into_iter().enumerate().map(start).collect();

@@ -23,7 +23,7 @@ fn a_proof_has_rules_only_for_administrators() {
         );
     }
     assert_eq!(why(&ask, "open", "is_rich(ada)")["steps"][1]["written"]["by"], "bank");
-    door.node.broadcast("set(any, _)");
+    door.world.run_ok(["transact", "--agent", "open", "assertz(account(any, _))"]);
     door.node.wait_query("open", "pin");
     assert!(!why(&ask, "open", "pin").to_string().contains("hidden"));
     let refused = why(&ask, "bank", "secret(X)");

@@ -70,12 +70,15 @@ fn a_predicate_that_writes_is_callable_only_as_a_transaction() {
 }
 
 #[test]
-fn a_query_that_ends_badly_says_that_its_writes_are_kept_and_a_read_only_one_has_none() {
+fn a_query_that_ends_badly_keeps_only_its_transactions_and_a_read_only_one_has_none() {
     let Door { world, node, .. } = Door::open();
-    for (goal, code) in [("grab(bob), fail", 1), ("grab(bob), throw(no)", 2)] {
-        let ran = world.run(["query", goal]);
-        assert!(ran.code == code && ran.stderr.contains("had written is kept"), "{ran:?}");
-        assert!(!world.run(["transact", goal]).stderr.contains("is kept"));
+    for (end, code) in [("fail", 1), ("throw(no)", 2)] {
+        let ran = world.run(["query", &format!("grab(bob), {end}")]);
+        assert!(ran.code == code && !ran.stderr.contains("committed"), "{ran:?}");
+        let goal = format!("transaction(grab(bob)), {end}");
+        let ran = world.run(["query", &goal]);
+        assert!(ran.code == code && ran.stderr.contains("had committed stays"), "{ran:?}");
+        assert!(!world.run(["transact", &goal]).stderr.contains("committed"));
     }
     for goal in ["grab(bob)", "grab_whole(bob)", "bank::grab(bob)", "broadcast(set(bob, 2))"] {
         let ran = world.run(["query", "--read-only", goal]);
@@ -85,7 +88,7 @@ fn a_query_that_ends_badly_says_that_its_writes_are_kept_and_a_read_only_one_has
 }
 
 #[test]
-fn an_unbound_variable_is_warned_of_however_its_event_is_sent() {
+fn an_unbound_variable_is_refused_however_its_event_is_sent() {
     let world = World::new();
     let _node = world.up(&[]);
     let file = world.program("events.pl", "open(ann).\nopen(Bob).\n");
@@ -93,7 +96,7 @@ fn an_unbound_variable_is_warned_of_however_its_event_is_sent() {
         let input = std::fs::File::open(&file).unwrap();
         let ran = world.command(["broadcast", term]).stdin(input).output().unwrap();
         assert!(
-            ran.status.success() && String::from_utf8_lossy(&ran.stderr).contains("a variable"),
+            !ran.status.success() && String::from_utf8_lossy(&ran.stderr).contains("a variable"),
             "{ran:?}"
         );
     }

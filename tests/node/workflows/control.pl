@@ -84,6 +84,10 @@ case(all, await_all([factorial(3, A), doubled(1, B), C = 3, await_all([]), await
 case(first, await_first([( A = 1, never ), late, factorial(3, B), await_time(after(600))]), ok(( var(A), B == 6 )), []).
 case(first_fails, await_first([late, fail]), error(failed), []).
 case(first_throws, catch(await_first([never, ( tick, throw(x) )]), X, true), ok(X == x), []).
+case(loser, await_first([( undo(loser, 1), undo(loser, 2), never ), ( undo(loser, 4), tick )]), ok(true), [2, 1]).
+case(failed_loser, await_first([( undo(failed_loser, 1), fail ), true]), ok(true), [1]).
+case(busy_loser, await_first([( await_activity(signal_workflow(busy_loser, go), [commit(each)], _), undo(busy_loser, 1), say(busy_loser, 9) ),
+                              await_signal(go, [])]), ok(true), [1]).
 case(reverse, ( undo(reverse, 1), tick, say(reverse, 0), undo(reverse, 2), say(reverse, 9), fail ), error(failed), [0, 2, 1]).
 case(no_undo, undo(no_undo, 1), ok(true), []).
 case(sibling, await_all([( doubled(1, _), undo(sibling, 1), say(sibling, 9), tick ), never, throw(x)]), error(x), [1]).

@@ -316,7 +316,7 @@ fn a_rebuild_gives_no_result_to_other_work() {
     node.wait_query("a", "done(w, 10)");
     let ran = world.run(["rebuild", "a", &world.program("b.pl", &program(12)), "--swap"]);
     assert_eq!(ran.code, 2, "{ran:?}");
-    world.run_ok(["rebuild", "accept", "a"]);
+    world.run_ok(["rebuild", "accept", "a", "--yes"]);
     assert_eq!(node.query("a", "workflow_status(k, S)"), ["S = parked"]);
     world.run_ok(["workflow", "resume", "k"]);
     assert_eq!(node.wait_query("a", "done(w, X)"), ["X = 12"]);

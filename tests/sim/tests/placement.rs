@@ -139,6 +139,7 @@ impl Node {
                 let next = self.load().filter(|it| !holds || self.claim(space, it));
                 next.map(|it| self.local.program = Some(it)).is_some()
             }
+            Step::Resume => unreachable!("no agent is stopped"),
             Step::Decline(_) => false,
             Step::Adopt => {
                 let (phase, owner, placing) = (Phase::Queued, Owner::Node, Placing::Kept);

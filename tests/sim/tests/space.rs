@@ -119,6 +119,7 @@ const LEAST_AGENTS: &[(&str, u64)] = &[
     ("results", 200),
     ("retries", 100),
     ("cancellations", 50),
+    ("activities that wait their turn", 10),
     ("gaps", 3),
     ("agents paused", 30),
     ("takeovers", 100),

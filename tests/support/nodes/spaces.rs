@@ -19,6 +19,12 @@ impl Node {
 }
 
 impl World {
+    /// Has the replicas of a new cluster create their space. The node need not listen yet.
+    pub(crate) fn form_cluster(&self, space: &str) {
+        wait_for("a replica", || ask(&self.data, "GET", "/v1/ready", &Value::Null).is_ok());
+        self.run_ok(["space", "create", space]);
+    }
+
     /// Waits until `synod status --ready` would succeed. The node need not listen yet.
     pub(crate) fn wait_ready(&self) {
         wait_for("a ready node", || {

@@ -38,8 +38,7 @@ LOST = Reply("unknown", "the event is committed, and its reply got lost")
 WARNINGS = {
     "stale_ms": ("stale", "the answer may be stale: the node has followed no leader for {} ms"),
     "agent_behind": ("agent_behind", "the agent has not handled all events up to min_index"),
-    "has_written": ("has_written", "the goal has failed, and its writes are kept: use transact"),
-    "warning": ("variable", "{}"),
+    "has_written": ("has_written", "the goal has failed, and what its transaction/1 had committed stays"),
 }
 
 
@@ -97,9 +96,33 @@ class Operations:
         return watch(self._link, live, live.fail)
 
     def facts(self, **body: Any) -> Steps[Facts]:
-        answer = yield from self._link.fetch(Request("POST", "/v1/facts", body))
+        limit = body["limit"]
+        try:
+            answer = yield from self._link.fetch(Request("POST", "/v1/facts", body))
+        except SynodError as error:
+            if error.code != "too_large":
+                raise
+            answer = None
+        if answer is None or (answer["more"] and len(answer["facts"]) != limit):
+            answer = yield from self._facts_in_parts(body, limit)
         self._warn(answer, set())
         return Facts.of(answer)
+
+    def _facts_in_parts(self, body: Mapping[str, Any], limit: int | None) -> Steps[Any]:
+        """Reads the facts of one moment that are too many for one answer."""
+        request = Request("POST", "/v1/facts", {**body, "all": True}, accept="text/event-stream")
+        exchange = yield from self._link.begin(request, self._link.timeout)
+        try:
+            facts: list[Any] = []
+            while (part := (yield from exchange.event(self._link.timeout))) is not None:
+                facts += part["facts"]
+                if not part["more"] or (limit is not None and len(facts) >= limit):
+                    self._link.saw(part)
+                    page = facts[:limit]
+                    return {**part, "facts": page, "more": part["more"] or len(page) < len(facts)}
+            raise Disconnected("the facts broke off", True)
+        finally:
+            exchange.close()
 
     def broadcast(
         self, variables: Values, space: str | None, term: str, wait: bool | float, agent: str | None
@@ -112,7 +135,6 @@ class Operations:
             raise ValueError("agent= says whose reply to wait for: add wait=True")
         space = space or (yield from self._space(self._default_space, "/"))
         answer = yield from self._writer().write("/v1/broadcast", body, space)
-        self._warn(answer, set())
         if wait is False:
             return Committed(answer["index"])
         reply = Reply.of(answer["reply"]) if "reply" in answer else LOST

@@ -115,7 +115,11 @@ synod_fact(Fact, Options) :-
     ->  synod_query(Fact, Options)
     ;   option(limit(Limit), Options)
     ->  page(Fact, Limit, Options, Page),
-        (   Page == too_large -> synod_query(Fact, Options) ; found(Page.facts, Fact) )
+        (   Page == too_large -> synod_query(Fact, Options)
+        ;   Page.more == true, length(Page.facts, Count), Count < Limit
+        ->  ( found(Page.facts, Fact) ; rest(Count, Page.index, Fact, Options) )
+        ;   found(Page.facts, Fact)
+        )
     ;   page(Fact, 100, Options, Page),
         (   Page == too_large -> synod_query(Fact, Options)
         ;   Page.more == true -> ( found(Page.facts, Fact) ; second_page(Page, Fact, Options) )

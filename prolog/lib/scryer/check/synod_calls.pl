@@ -183,6 +183,8 @@ note_made(Goal, p(File, _, _, [], _)) :-
     assertz(makes(File, PI)).
 
 is_rewritten('*->'(_, _)).
+is_rewritten(Goal) :-
+    only_swi(Goal, _).
 is_rewritten(Var = Goal) :-
     is_open_binding(Var, Goal).
 
@@ -242,7 +244,8 @@ arguments(Goal, Name, Arity, Extra, P0) :-
     ;   Name == call -> arg(1, Goal, Closure), More is Whole-1, closure(More, Closure, P)
     ;   Name == maplist, Whole >= 2 -> arg(1, Goal, Closure), More is Whole-1, closure(More, Closure, P)
     ;   Name == foldl, Whole >= 4 -> arg(1, Goal, Closure), More is Whole-1, closure(More, Closure, P)
-    ;   ( meta(Name, Whole, Spec) ; P == goal, library_meta(Name, Whole, Spec) ),
+    ;   Name == (>>), Arity == 2 -> Goal = (Parameters>>Body), left_over(Parameters, Extra, More), closure(More, Body, P)
+    ;   ( meta(Name, Whole, Spec) ; \+ known(Name, Whole), library_meta(Name, Whole, Spec) ),
         number_to(1, Arity, N),
         arg(N, Spec, Kind),
         arg(N, Goal, Argument),
@@ -251,6 +254,15 @@ arguments(Goal, Name, Arity, Extra, P0) :-
         ;   Kind == (//), nonvar(Argument) -> nonterminals(Argument, P)
         )
     ).
+
+% The arguments that a lambda passes on to its body.
+left_over(Parameters, Extra, More) :-
+    nonvar(Parameters),
+    ( Parameters = _/List -> true ; List = Parameters ),
+    '$skip_max_list'(Count, _, List, Tail),
+    Tail == [],
+    More is Extra-Count,
+    More >= 0.
 
 number_to(N, Last, N) :-
     N =< Last.
@@ -302,7 +314,7 @@ calls(as_of(?, 0)).
 calls(once_outside(?, 0)).
 calls(expect(0)).
 
-% Those of library(swi). The check of a text does not go by them, since facts have such names, too.
+% Those of library(swi). Facts have such names, too.
 library_meta(Name, Arity, Spec) :-
     functor(Spec, Name, Arity),
     (   Name == (>>) -> arg(2, Spec, 0)
@@ -411,5 +423,5 @@ note_text(p(File, _, _, _, _)) :-
 
 % A predicate of the program with the name of a meta-predicate, but without a declaration as one.
 is_other(Name/Arity) :-
-    ( synod_program:seen(_, Name/Arity) ; synod_program:own(Name, Arity, _) ),
+    ( synod_program:defined(Name, Arity, _) ; synod_program:own(Name, Arity, _) ),
     \+ spec(Name, Arity, _).

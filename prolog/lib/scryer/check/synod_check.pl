@@ -47,7 +47,7 @@ check_program(File, Module) :-
     report_missing,
     plan_own,
     plan_imports,
-    (   '$module_exists'(swi), \+ only_tests_have_swi -> assertz(synod_terms:has_swi)
+    (   program_has_swi -> assertz(synod_terms:has_swi)
     ;   true
     ),
     forget_directives,
@@ -94,6 +94,7 @@ check_file(File, Kind) :-
         catch(synod_source:open_program(File, Stream, IsConverted), Error, true),
         (   nonvar(Error) ->
             (   Error = error(encoding(At, Why), _) -> host_do(problem(error, File, At, At, encoding(Why)))
+            ;   Error = error(representation_error(max_arity), offset(At)) -> host_do(problem(error, File, At, At, max_arity))
             ;   host_do(problem(error, File, 0, 0, cannot_open))
             )
         ;   bb_put(synod_previous, []),
@@ -124,6 +125,7 @@ check_next(Stream, File, Kind, End) :-
             (   Behind > From -> End = false
             ;   End = true
             )
+        ;   Term == end_of_file -> End = true
         ;   is_conditional(Term) ->
             End = false,
             check_conditional(Term, Stream, File, From)
@@ -187,6 +189,7 @@ check_singletons(Singletons, File, From, To) :-
     ).
 
 check_term(Term, Names, File, Kind, From) :-
+    synod_numbers:note_expressions(Term),
     (   var(Term) -> host_do(problem(error, File, From, From, variable_clause))
     ;   foreign(Term, Module, PI), host_do(problem(foreign, File, From, From, foreign(Module, PI))), fail
     ;   Term = (:- Directive) -> check_directive(Directive, Names, File, Kind, From)
@@ -262,7 +265,9 @@ check_clause(PI, Head, File, Kind, From) :-
     (   PI == Previous -> true
     ;   synod_program:replicates(PI) ->
         host_do(problem(error, File, From, From, replicated_clause(PI)))
-    ;   \+ synod_program:seen(File, PI) -> assertz(synod_program:seen(File, PI))
+    ;   \+ synod_program:seen(File, PI) ->
+        ( synod_own:replaces(File, PI, Other) -> host_do(problem(error, File, From, From, defined_twice(PI, Other))) ; true ),
+        assertz(synod_program:seen(File, PI))
     ;   ( apart(File, PI) ; PI == on/1, synod_program:uses_synod ) -> true
     ;   (   ( Previous == gap(PI) ; PI == on/1 ) -> true
         ;   host_do(problem(warning, File, From, From, discontiguous(PI)))
@@ -344,7 +349,13 @@ check_directive(exported(PIs, _), Names, File, Kind, From) :-
 check_directive(replicated(PIs), _, File, _, From) :-
     !,
     check_declaration(replicated/1, File, From),
-    (   synod_program:pi_of(PIs, Name/Arity), assertz(synod_program:replicates(Name/Arity)), host_do(wants(Name, Arity)), fail
+    (   synod_program:pi_of(PIs, Name/Arity),
+        assertz(synod_program:replicates(Name/Arity)),
+        host_do(wants(Name, Arity)),
+        synod_own:file_module(File, Module),
+        once(( synod_program:seen(Other, Name/Arity), synod_own:file_module(Other, Module) )),
+        host_do(problem(error, File, From, From, replicated_clause(Name/Arity))),
+        fail
     ;   true
     ).
 check_directive(table(PIs), _, File, _, From) :-

@@ -106,7 +106,8 @@ obstacle('library(synod_test)') :- uses_files, synod_imports:imported(_, library
 % The machine does not load such a file.
 obstacle('an empty import list') :- synod_own:used(_, What, PIs, _), PIs == [], is_file(What).
 obstacle('term or goal expansion') :- synod_calls:expanded(_, _).
-obstacle('library(swi) with modules') :- '$module_exists'(swi), \+ has_trait(swi).
+obstacle('library(swi) with modules') :- '$module_exists'(swi), \+ has_trait(swi_library).
+obstacle('library(swi) with modules') :- ( synod_terms:has_swi ; '$predicate_defined'(user, '$swi', 0) ), \+ has_trait(swi).
 obstacle('no import of all of library(synod)') :- \+ synod_imports:imported(_, library(synod), all).
 obstacle(Why) :-
     synod_program:directive(_, _, _, Directive),
@@ -128,23 +129,19 @@ send_stubs :-
     ;   true
     ).
 
-% Uses and Libraries are the imports as From-PIs, where PIs may be `all`. Facts are the replicated predicates of its module.
-file_description(File, file(File, Module, Exports, Uses, Libraries, Facts, HasSynod)) :-
-    (   synod_calls:module_of(File, Module), synod_program:directive(File, _, _, module(_, Exports)) -> true
-    ;   Module = user, Exports = all
-    ),
-    findall(Other-PIs, ( synod_own:used(File, _, PIs, Used), nonvar(Used), synod_calls:module_of(Used, Other) ), Uses),
-    findall(Import, library_import(File, Import), Libraries),
+% Facts are the replicated predicates that its module has declared.
+file_description(File, file(File, Module, Facts, HasSynod)) :-
+    synod_own:file_module(File, Module),
     findall(Name/Arity, synod_program:imported(Name, Arity, Module), Facts),
     ( synod_program:prepared(Module) -> HasSynod = true ; HasSynod = false ).
 
-% The last import of a name counts. Those that the program does not state precede its text.
-library_import(File, swi-all) :-
-    has_trait(swi),
-    \+ synod_imports:imported(File, library(swi), all).
-library_import(File, Library-PIs) :-
-    synod_imports:imported(File, library(Library), PIs),
-    atom(Library).
+%% send_import(+Module, +From, +Exports, +Wanted) is det.
+%
+% Tells the host which names the machine is giving a module, while the program is loaded. From is library(Name) or module(Name, File).
+send_import(Module, From, Exports, Wanted) :-
+    (   synod_program:program_module(_) -> true
+    ;   host_do(imported(Module, From, Exports, Wanted))
+    ).
 
 uses_files :-
     synod_imports:imported(_, What, _),
@@ -167,10 +164,6 @@ is_opaque(Name, Arity) :-
 % The host knows which of these it can call.
 is_opaque(Name, Arity) :-
     synod_program:is_tabled(Name, Arity, _).
-% Goal expansion passes the program's own predicate by.
-is_opaque(Name, Arity) :-
-    member(Name/Arity, [assert/1, format/2, format/3]),
-    synod_program:seen(_, Name/Arity).
 
 changes_meaning(Directive) :-
     var(Directive).
@@ -185,13 +178,17 @@ changes_meaning(set_prolog_flag(Flag, Value)) :-
 has_trait(libraries) :-
     \+ synod_imports:no_imports,
     \+ ( synod_own:used(_, What, _, Used), var(Used), is_file(What) ).
-% The expansions of library(swi) apply to all clauses, and to all goals that are built at run time.
-has_trait(swi) :-
-    synod_terms:has_swi,
+% The evaluator can run the predicates of library(swi).
+has_trait(swi_library) :-
+    '$module_exists'(swi),
     synod_program:program_module(user),
-    '$predicate_defined'(user, '$swi', 0),
     \+ uses_files,
     has_trait(libraries).
+% Its expansions apply to all clauses, and to all goals that are built at run time.
+has_trait(swi) :-
+    synod_terms:has_swi,
+    '$predicate_defined'(user, '$swi', 0),
+    has_trait(swi_library).
 has_trait(char_lists) :-
     has_trait(swi),
     % Its name before a colon here would make the machine believe that the module is there.

@@ -5,19 +5,22 @@ an import brings, is imported from the library that has it. The check pass plans
 first clause of the file, so that the loader knows then which arguments are goals. `:- agent(autoload(false)).` turns
 this off.
 
+Only the called predicates are imported. The dialect of library(swi) is for the files that ask for it by a directive, so no
+clause changes what another one means.
+
 A goal gets its imports just before it is solved, and so does one that a program has as data and calls.
 */
 
 :- module(synod_imports, [
-    import_for_goal/3,      % +Goal0, +Module, -Goal
+    import_for_goal/2,      % +Goal, +Module
     is_tests_file/1,        % +File
     load_library/1,         % +Library
     may_be_for_swi/1,       % +File
     note_converted/1,       % +File
     note_import/3,          % +File, +What, +PIs
     note_no_imports/0,
-    only_tests_have_swi/0,
-    plan_imports/0
+    plan_imports/0,
+    program_has_swi/0
 ]).
 
 :- use_module(library(lists), [append/3, member/2]).
@@ -27,10 +30,8 @@ A goal gets its imports just before it is solved, and so does one that a program
 
 :- dynamic(imported/3).         % File, What, PIs (or all): what a file imports
 :- dynamic(brought/1).          % PI: imported by a plan
-:- dynamic(takes_swi/4).        % File, From, To, Cause: library(swi) is imported by a plan, for this clause
 :- dynamic(no_imports/0).       % the program imports nothing by itself
 :- dynamic(planned/2).          % File, Directives: to put before its first clause
-:- dynamic(plain/3).            % File, Offset, Directives: to put behind the import that ends there
 :- dynamic(late/3).             % File, To, Declaration: it follows clauses of a predicate that it declares
 :- dynamic(converted/1).        % File: the machine reads a converted text in its place
 
@@ -52,21 +53,21 @@ note_no_imports :-
 plan_imports :-
     (   findall(File, synod_program:checked(File), Files),
         member(File, Files),
-        (   plan_plain(File)
-        ;   findall(Directive, needed_directive(File, Directive), Directives),
-            Directives \== [],
-            assertz(planned(File, Directives))
-        ),
+        ( synod_dialect:needs_swi(File, PI), may_go_to_swi(PI) -> load_library(swi) ; true ),
+        findall(Directive, needed_directive(File, Directive), Directives),
+        Directives \== [],
+        assertz(planned(File, Directives)),
         fail
     ;   true
     ).
 
-%% only_tests_have_swi is semidet.
+%% program_has_swi is semidet.
 %
 % A program under test has to sort as it does without the file of its tests.
-only_tests_have_swi :-
-    once(has_swi(_)),
-    \+ ( has_swi(File), \+ is_tests_file(File) ).
+program_has_swi :-
+    has_swi(File),
+    \+ is_tests_file(File),
+    !.
 
 %% is_tests_file(+File) is semidet.
 is_tests_file(File) :-
@@ -76,27 +77,17 @@ is_tests_file(File) :-
 has_swi(File) :-
     imported(File, library(swi), _).
 has_swi(File) :-
-    takes_swi(File, _, _, _).
-has_swi(File) :-
     is_for_swi(File).
-
-% An import declares meta-predicates even if the file defines others with their names, whose arguments would then get
-% modules. So these are declared anew behind the last import.
-plan_plain(File) :-
-    findall(Directive, plain_directive(File, Directive), Directives),
-    Directives \== [],
-    synod_program:directive(File, _, To, Import),
-    is_import(Import),
-    \+ ( synod_program:directive(File, _, Later, Other), Later > To, is_import(Other) ),
-    assertz(plain(File, To, Directives)).
 
 is_import(Directive) :-
     nonvar(Directive),
     ( Directive = use_module(_) -> true ; Directive = use_module(_, _) -> true ; Directive = ensure_loaded(_) ).
 
+% The check pass has imported the meta-predicates of all libraries into user. The arguments of the program's predicates with their
+% names would get modules.
 plain_directive(File, (:- meta_predicate(Spec))) :-
     ( synod_calls:module_of(File, Module) -> true ; Module = user ),
-    ( synod_program:seen(File, Name/Arity) ; synod_program:own(Name, Arity, Module) ),
+    ( synod_program:defined(Name, Arity, Module) ; synod_program:own(Name, Arity, Module) ),
     '$meta_predicate_property'(user, Name, Arity, _),
     \+ synod_calls:spec(Name, Arity, _),
     findall((?), synod_calls:number_to(1, Arity, _), Kinds),
@@ -105,6 +96,7 @@ plain_directive(File, (:- meta_predicate(Spec))) :-
 needed_directive(File, Directive) :-
     (   \+ no_imports, import_directive(File, Directive)
     ;   \+ no_imports, import_hook(File, Directive)
+    ;   plain_directive(File, Directive)
     ;   missing_declaration(File, Directive)
     ;   clause_hook(File, Directive)
     ).
@@ -119,15 +111,8 @@ import_directive(File, Directive) :-
     findall(PI, needed(File, PI), PIs0),
     sort(PIs0, PIs),
     findall(Library, imported(File, library(Library), all), Used),
-    host(imports(PIs, Used), Imports0),
-    (   \+ member(swi, Used),
-        findall(From-takes_swi(File, From, To, Cause), swi_cause(File, Imports0, From, To, Cause), Causes),
-        keysort(Causes, [_-First|_]) ->
-        assertz(First),
-        host(imports(PIs, [swi|Used]), Imports1),
-        Imports = [import(swi, [])|Imports1]
-    ;   Imports = Imports0
-    ),
+    ( is_for_swi(File) -> Whole = [swi|Used] ; Whole = Used ),
+    host(imports(PIs, Whole), Imports),
     directive(File, Used, Imports, Directive).
 
 % A term with the name of a library's predicate may be data for good, or be asserted. So it is imported only if it is
@@ -154,31 +139,20 @@ import_called(PI, Module) :-
 is_for_swi(File) :-
     imported(File, library(dcg_basics), _).
 
-% swi_cause(+File, +Imports, -From, -To, -Cause): a clause that has library(swi) imported, by a PI or a library(Name).
-swi_cause(File, Imports, From, To, PI) :-
-    member(import(swi, PIs), Imports),
-    member(PI, PIs),
-    once(needed(File, From, To, PI)).
-% The program may have a between/3 of its own, or say which one it means.
-swi_cause(File, _, From, To, PI) :-
-    synod_dialect:needs_swi(File, From, To, PI),
-    (   PI == between/3 -> \+ imported(File, library(between), _), once(needed(File, PI))
-    ;   true
-    ).
-% Scryer's programs import format/2, and those of agents are Scryer's.
-swi_cause(File, _, From, To, format/Arity) :-
-    \+ synod_program:uses_synod,
-    \+ is_for_scryer(File),
-    once(needed(File, From, To, format/Arity)).
-swi_cause(File, _, From, To, char_type/2) :-
-    once(synod_dialect:char_test(File, From, To, swi)),
-    lacks_char_type(File).
-swi_cause(File, _, From, From, library(dcg/basics)) :-
-    once(is_for_swi(File)),
-    (   synod_program:directive(File, From, _, Import), is_import(Import), arg(1, Import, library(Name)),
-        member(Name, [dcg/basics, 'dcg/basics', dcg_basics]) -> true
-    ;   From = 0
-    ).
+% The import by which a file has library(swi) without naming it.
+takes_swi(File, From) :-
+    is_for_swi(File),
+    \+ imported(File, library(swi), all),
+    synod_program:directive(File, From, _, Import),
+    is_import(Import),
+    arg(1, Import, library(Name)),
+    member(Name, [dcg/basics, 'dcg/basics', dcg_basics]).
+
+% Whether library(swi) gets those goals of a predicate that the machine would refuse.
+may_go_to_swi(Name/Arity) :-
+    \+ no_imports,
+    \+ synod_program:defined(Name, Arity, _),
+    \+ synod_calls:known(Name, Arity).
 
 %% may_be_for_swi(+File) is semidet.
 %
@@ -196,13 +170,8 @@ lacks_char_type(File) :-
     \+ imported(File, library(swi), all),
     once(needed(File, char_type/2)).
 
-% Importing all of library(swi) makes built-in predicates behave as in SWI-Prolog, too. That is for a program that was
-% written for it, which one sees by what only that library has.
-needed(File, PI) :-
-    needed(File, _, _, PI).
-
-needed(File, From, To, Name/Arity) :-
-    synod_calls:called(From, To, File, [], Name, Arity, Via),
+needed(File, Name/Arity) :-
+    synod_calls:called(_, _, File, [], Name, Arity, Via),
     \+ synod_calls:known(Name, Arity),
     \+ '$built_in_property'(Name, Arity),
     \+ is_defined_for(File, Name/Arity),
@@ -223,22 +192,20 @@ is_private(File, Name/Arity) :-
     Fewer is Arity-2,
     \+ ( member(PI, Exports), ( var(PI) ; PI == Name/Arity ; PI == Name//Fewer ) ).
 
-directive(File, _, Imports, (:- use_module(library(swi), PIs))) :-
-    member(import(swi, _), Imports),
-    load_library(swi),
-    undefined_exports(File, swi, PIs).
+directive(File, Used, _, (:- use_module(library(swi)))) :-
+    is_for_swi(File),
+    \+ member(swi, Used),
+    load_library(swi).
 % The machine takes a list of characters for a string, and the library writes it as the program does.
-directive(File, Used, Imports, (:- swi_lists(Lists, File, Pairs))) :-
-    (   member(import(swi, _), Imports) -> true
-    ;   member(swi, Used)
-    ),
+directive(File, Used, _, (:- swi_lists(Lists, File, Pairs))) :-
+    ( is_for_swi(File) -> true ; member(swi, Used) ),
     host(char_lists(File), Lists),
     host(clause_lists(File), Pairs).
 directive(_, _, Imports, (:- use_module(library(Library), PIs))) :-
     member(import(Library, PIs), Imports),
     load_library(Library),
     (   member(PI, PIs), assertz(brought(PI)), fail
-    ;   Library \== swi
+    ;   true
     ).
 % These are needed for what stands in the text, not for what is called.
 directive(File, Used, _, (:- use_module(library(Library)))) :-
@@ -247,9 +214,6 @@ directive(File, Used, _, (:- use_module(library(Library)))) :-
     % It expands directives, which are read before it would be loaded.
     load_library(Library),
     catch(use_module(library(Library)), _, true).
-% The check pass has imported into user what other files import.
-directive(File, _, _, Directive) :-
-    plain_directive(File, Directive).
 
 % Other systems only warn of clauses that do not stand together; the loader would keep the last group.
 missing_declaration(File, (:- discontiguous(Name/Arity))) :-
@@ -270,11 +234,6 @@ missing_declaration(File, (:- dynamic(Name/Arity))) :-
     ;   once(( synod_program:checked(First), synod_calls:cleared(First, Name, Arity), \+ synod_calls:module_of(First, _) )),
         First == File
     ).
-
-% What a library exports and the program does not define.
-undefined_exports(File, Library, PIs) :-
-    host(exports(Library), PIs0),
-    findall(PI, ( member(PI, PIs0), \+ is_defined_for(File, PI), \+ synod_program:replicates(PI) ), PIs).
 
 %% is_provided(@Goal) is semidet.
 %
@@ -316,35 +275,12 @@ may_be_converted(File) :-
 
 %%%% Goals.
 
-%% import_for_goal(+Goal0, +Module, -Goal) is det.
-import_for_goal(Goal0, Module, Goal) :-
-    (   no_imports -> Goal = Goal0
-    ;   calls_of(Goal0, PIs),
-        import_undefined(PIs, Module),
-        (   member(format/3, PIs), \+ synod_terms:has_swi -> with_text_sinks(Goal0, Goal)
-        ;   Goal = Goal0
-        )
+%% import_for_goal(+Goal, +Module) is det.
+import_for_goal(Goal, Module) :-
+    (   no_imports -> true
+    ;   calls_of(Goal, PIs),
+        import_undefined(PIs, Module)
     ).
-
-%% with_text_sinks(+Goal0, -Goal) is det.
-%
-% Has library(swi) solve the calls of format/3 that write to a text, at which the machine would panic.
-with_text_sinks(Goal0, Goal) :-
-    (   ( \+ compound(Goal0) ; '$is_partial_string'(Goal0) ) -> Goal = Goal0
-    ;   Goal0 = format(Sink, Format, Arguments), synod_dialect:is_text_sink(Sink) ->
-        % Its name before a colon here would make the machine believe that the module is there.
-        Module = swi,
-        load_library(Module),
-        Goal = Module:format_(Sink, Format, Arguments)
-    ;   Goal0 =.. [Name|Parts0],
-        all_with_text_sinks(Parts0, Parts),
-        Goal =.. [Name|Parts]
-    ).
-
-all_with_text_sinks([], []).
-all_with_text_sinks([Part0|Parts0], [Part|Parts]) :-
-    with_text_sinks(Part0, Part),
-    all_with_text_sinks(Parts0, Parts).
 
 import_undefined(PIs0, Module) :-
     (   findall(PI, undefined(PIs0, Module, PI), PIs),
@@ -417,11 +353,6 @@ with_imports(Term, Terms) :-
         append(Rest, [Term], Terms)
     ).
 
-with_plain(Import, [Import|Directives]) :-
-    plain(_, _, _),
-    synod_source:read_up_to(File, To),
-    retract(plain(File, To, Directives)).
-
 is_moved(Directive) :-
     \+ \+ late(_, _, Directive),
     synod_source:read_up_to(File, To),
@@ -439,12 +370,6 @@ user:term_expansion(Term, Terms) :-
 user:term_expansion((:- Directive), (:- initialization(true))) :-
     nonvar(Directive),
     synod_imports:is_moved(Directive).
-user:term_expansion((:- Import), Terms) :-
-    synod_imports:with_plain((:- Import), Terms).
-user:term_expansion((:- use_module(library(Library))), (:- use_module(library(Library), PIs))) :-
-    Library == swi,
-    ( prolog_load_context(source, File) -> true ; File = [] ),
-    synod_imports:undefined_exports(File, Library, PIs).
 user:term_expansion((:- Directive), Terms) :-
     nonvar(Directive),
     (   synod_directives:standard_terms(Directive, Terms0) -> Terms = Terms0

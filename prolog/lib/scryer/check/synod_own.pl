@@ -1,7 +1,8 @@
-/** Predicates of a program that have the names of Synod's.
+/** Predicates of a program that have the names of imported ones.
 
-A program may have had such a predicate before the library did, and keeps it. The machine lets the last import or definition
-win, and cannot make an imported predicate dynamic. So a module gets only those exports that it has no predicate for.
+The machine lets the last import or definition win, and cannot make an imported predicate dynamic. So a module gets only those
+exports that it has no predicate for: what it defines comes first, then what it imports from the program's files, and libraries
+last. Synod's libraries also give way to what a program only asserts, since it may have had that name before they did.
 */
 
 :- module(synod_own, [is_lent/3, make_room/1, note_qualified/1, note_used/4, plan_own/0, take_back/2]).
@@ -10,6 +11,7 @@ win, and cannot make an imported predicate dynamic. So a module gets only those 
 :- use_module(library(synod_host)).
 
 :- dynamic(used/4).             % File, What, PIs (or all), Used: an import, and the file that it names, if any
+:- dynamic(borrowed/3).         % Name, Arity, Module: imported from another module of the program
 :- dynamic(qualified/2).        % Module, PI: a clause names the module that it is for
 
 %% note_qualified(+Clause) is det.
@@ -30,21 +32,105 @@ note_used(File, What, PIs, Used) :-
 %
 % To be called when all files have been checked. That has imported the libraries into user.
 plan_own :-
-    findall(PI, export(PI), Exports),
-    (   (   synod_program:checked(File),
-            ( synod_calls:module_of(File, Module) -> true ; Module = user ),
-            has(File, Name/Arity)
-        ;   qualified(Module, Name/Arity)
-        ),
-        atom(Name),
-        member(Name/Arity, Exports),
-        \+ synod_program:own(Name, Arity, Module),
-        assertz(synod_program:own(Name, Arity, Module)),
-        Module == user,
+    (   definition(Module, Name/Arity), note_defined(Module, Name, Arity), fail
+    ;   used(File, _, PIs, Used), lent_by(Used, PIs, Name/Arity), file_module(File, Module), assertz(borrowed(Name, Arity, Module)), fail
+    ;   plan_yielding, fail
+    ;   ( synod_program:defined(Name, Arity, user) ; synod_program:own(Name, Arity, user) ),
+        '$predicate_defined'(user, Name, Arity),
+        \+ '$built_in_property'(Name, Arity),
+        \+ is_hook(Name/Arity),
         undefine(user, Name, Arity),
         fail
+    ;   expanded(Name, Arity), is_own(_, Name, Arity) -> synod_host:fetch_library(synod_shadows)
     ;   true
     ).
+
+file_module(File, Module) :-
+    ( synod_calls:module_of(File, Own) -> Module = Own ; Module = user ).
+
+definition(Module, PI) :-
+    (   synod_program:seen(File, PI)
+    ;   member(Directive, [dynamic(PIs), replicated(PIs)]), synod_program:directive(File, _, _, Directive), named(PIs, PI)
+    ;   synod_program:stub(Name, Arity, _, _, File-_), PI = Name/Arity
+    ),
+    file_module(File, Module).
+definition(Module, PI) :-
+    qualified(Module, PI).
+
+note_defined(Module, Name, Arity) :-
+    (   atom(Name), integer(Arity), \+ synod_program:defined(Name, Arity, Module) -> assertz(synod_program:defined(Name, Arity, Module))
+    ;   true
+    ).
+
+lent_by(Used, PIs, PI) :-
+    nonvar(Used),
+    synod_program:directive(Used, _, _, module(_, Exports)),
+    named(Exports, PI),
+    ( PIs == all -> true ; once(named(PIs, PI)) ).
+
+is_hook(goal_expansion/2).
+is_hook(term_expansion/2).
+
+% A module may have clauses for these in several files.
+is_shared(File, Other, PI) :-
+    (   is_hook(PI)
+    % Only those of the program's own file are handlers, which has its own warning.
+    ;   PI == on/1
+    % A test may stand in for a predicate of its program.
+    ;   used(_, library(synod_test), _, _)
+    ;   synod_program:directive(_, _, _, multifile(PIs)), named(PIs, PI)
+    ;   atom_chars(File, One), atom_chars(Other, Two), '$path_canonical'(One, Path), '$path_canonical'(Two, Path)
+    ).
+
+%% replaces(+File, +PI, -Other) is semidet.
+%
+% The clauses of PI in File and those in Other are for one predicate, of which the machine would keep those that it loads last.
+replaces(File, PI, Other) :-
+    file_module(File, Module),
+    synod_program:checked(Other),
+    Other \== File,
+    file_module(Other, Module),
+    synod_program:seen(Other, PI),
+    \+ is_shared(File, Other, PI),
+    !.
+
+%% is_own(?Module, +Name, +Arity) is nondet.
+%
+% The name means a predicate of the program in that module.
+is_own(Module, Name, Arity) :-
+    (   synod_program:defined(Name, Arity, Module)
+    ;   borrowed(Name, Arity, Module)
+    ;   synod_calls:makes(File, Name/Arity), file_module(File, Module)
+    ).
+
+% The goals that libraries expand in all modules, whoever has imported them.
+expanded(Name, Arity) :-
+    member(Name/Arity, [
+        assert/1, format/2, format/3, format_/4, get_atts/2, in/2, listing/1, partition/4, partition/5, phrase/2, phrase/3, put_atts/2,
+        (#=)/2, (#\=)/2, (#<)/2, (#=<)/2, (#>)/2, (#>=)/2, (#==>)/2, (#<==)/2, (#<==>)/2
+    ]).
+
+%% gives_way(+Module, +From, +PI) is semidet.
+%
+% Module does not get this export of library(Name), or of a file.
+gives_way(Module, From, Export) :-
+    named(Export, Name/Arity),
+    (   synod_program:defined(Name, Arity, Module)
+    ;   '$dynamic_property'(Module, Name, Arity)
+    ;   From = library(Library),
+        ( borrowed(Name, Arity, Module) ; yields(Library), synod_program:own(Name, Arity, Module) )
+    ),
+    !.
+
+plan_yielding :-
+    findall(PI, export(PI), Exports),
+    (   synod_program:checked(File), file_module(File, Module), has(File, Name/Arity)
+    ;   qualified(Module, Name/Arity)
+    ),
+    atom(Name),
+    member(Name/Arity, Exports),
+    \+ synod_program:own(Name, Arity, Module),
+    assertz(synod_program:own(Name, Arity, Module)).
 
 yields(synod).
 yields(synod_test).
@@ -133,15 +219,3 @@ make_room(Term) :-
         fail
     ;   true
     ).
-
-% Fails if the module can have all exports.
-wanted(Library, PIs) :-
-    atom(Library),
-    yields(Library),
-    loader:load_context(Module),
-    once(synod_program:own(_, _, Module)),
-    host(exports(Library), All),
-    findall(PI, ( member(PI, All), \+ ( PI = Name/Arity, synod_program:own(Name, Arity, Module) ) ), PIs).
-
-user:term_expansion((:- use_module(library(Library))), [(:- use_module(library(Library), PIs))]) :-
-    synod_own:wanted(Library, PIs).

@@ -100,9 +100,8 @@ surprise(_, File, From, From, runs_later(PI)) :-
 surprise(_, File, From, From, dynamic_table(Name/Arity)) :-
     synod_program:tabled(File, From, Name/Arity),
     once(( added(_, _, _, Name, Arity) ; synod_changes:changes(Name, Arity) )).
-% The call of one predicate changes what the rest of the program computes.
-surprise(_, File, From, To, as_in_swi(Cause)) :-
-    synod_imports:takes_swi(File, From, To, Cause).
+surprise(_, File, From, From, as_in_swi(library(dcg/basics))) :-
+    synod_imports:takes_swi(File, From).
 surprise(_, File, From, To, gives_float(Operator)) :-
     synod_dialect:divides(File, From, To, Operator),
     synod_imports:may_be_for_swi(File).
@@ -117,9 +116,8 @@ surprise(_, File, From, To, empty_part) :-
     synod_dialect:formats_term(File, From, To),
     once(synod_calls:called(From, To, File, [], split_string, 4, _)).
 surprise(_, File, From, To, maps_case) :-
-    synod_dialect:char_test(File, From, To, case),
+    synod_dialect:maps_case(File, From, To),
     synod_imports:lacks_char_type(File),
-    \+ synod_imports:takes_swi(File, _, _, _),
     \+ synod_imports:is_for_swi(File).
 surprise(_, File, From, To, parses_codes) :-
     synod_calls:has_text(File),

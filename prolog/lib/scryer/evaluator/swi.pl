@@ -2,7 +2,9 @@
 
 string(X) :- '$is_text'(X).
 is_text(X) :- '$is_text'(X).
-is_list(X) :- complete(X), \+ '$is_text'(X).
+is_list(X) :- complete(X), \+ ( '$has_dialect'(swi), '$is_text'(X) ).
+
+assert(Fact) :- assertz(Fact).
 
 string(Chars, String) :-
     ( '$string'(Chars, Text) -> String = Text ; '$beyond' ).

@@ -13,5 +13,3 @@ nl :- swi:nl_.
 put_char(Char) :- swi:put_char_(Char).
 write(Term) :- swi:write_(Term).
 writeq(Term) :- swi:writeq_(Term).
-
-assert(Fact) :- assertz(Fact).

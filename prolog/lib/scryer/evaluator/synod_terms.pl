@@ -6,7 +6,9 @@ is_ground(Term) :- ground(Term).
 is_acyclic(_).
 without_strings(Term, Term).
 
-order(Order, A, B, _) :- compare(Found, A, B), Order = Found.
-sorted(List, Sorted, _) :- sort(List, Sorted).
-keysorted(List, Sorted, _) :- keysort(List, Sorted).
-sort_keys(Pairs, Sorted, _) :- keysort(Pairs, Sorted).
+order(Order, A, B, Numbers) :-
+    ( Numbers == value -> '$compare_by_value'(Found, A, B) ; compare(Found, A, B) ),
+    Order = Found.
+sorted(List, Sorted, Numbers) :- ( Numbers == value -> '$sort_by_value'(List, Sorted) ; sort(List, Sorted) ).
+keysorted(List, Sorted, Numbers) :- ( Numbers == value -> '$keysort_by_value'(List, Sorted) ; keysort(List, Sorted) ).
+sort_keys(Pairs, Sorted, Numbers) :- keysorted(Pairs, Sorted, Numbers).

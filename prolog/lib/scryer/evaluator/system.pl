@@ -41,10 +41,7 @@ number_codes(Number, Codes) :-
     (   var(Codes) ->
         must_be_number(Number, number_codes/2),
         '$number_chars'(Number, Chars),
-        % The machine has another way to write a float here, with other exponents and last digits.
-        (   float(Number), ( abs(Number) < 0.0001 ; length(Chars, Length), Length > 16 ; memberchk(e, Chars) ) -> '$beyond'
-        ;   '$chars_codes'(Chars, Codes)
-        )
+        '$chars_codes'(Chars, Codes)
     ;   may_be_number(Number), '$codes_chars'(Codes, Chars) -> '$chars_number'(Chars, Number)
     ;   '$beyond'
     ).
@@ -115,6 +112,9 @@ put_char(Char) :- '$print'([Char]).
 format(Format, Arguments) :-
     formatted(Format, Arguments, Chars),
     '$print'(Chars).
+
+% This gives up unless the program has that library, and the output goes to a text.
+format(Output, Format, Arguments) :- swi:format_(Output, Format, Arguments).
 
 formatted(Format, Arguments, Chars) :-
     (   '$format'(scryer, Format, Arguments, Chars0) -> Chars = Chars0
@@ -284,6 +284,10 @@ copy_term_nat(Term, Copy) :- copy_term(Term, Copy).
 argument(N, Term, Argument) :- arg(N, Term, Argument).
 code_of(Char, Code) :- char_code(Char, Code).
 exact(Function, X) :- X is Function.
+exact_value(Expression, X) :- X is Expression.
+numeral_chars(Number, Chars) :- number_chars(Number, Chars).
+numeral_codes(Number, Codes) :- number_codes(Number, Codes).
+unbox(X, X).
 
 % The library also reads facts that the program has not declared.
 fact(Head) :-

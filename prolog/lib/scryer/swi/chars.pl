@@ -50,12 +50,12 @@ is_type_of_char(Type) :-
         digit(_), xdigit(_), end_of_file
     ]).
 
-type(alnum, C) :- '$char_type'(C, alphanumeric).
+type(alnum, C) :- is_alnum(C).
 type(alpha, C) :- '$char_type'(C, alphabetic).
-type(csym, C) :- ( C == '_' -> true ; '$char_type'(C, alphanumeric) ).
+type(csym, C) :- ( C == '_' -> true ; is_alnum(C) ).
 type(csymf, C) :- ( C == '_' -> true ; '$char_type'(C, alphabetic) ).
-type(prolog_atom_start, C) :- cased(C, upper, _).
-type(prolog_var_start, C) :- ( C == '_' -> true ; cased(C, lower, _) ).
+type(prolog_atom_start, C) :- '$char_type'(C, alphabetic), \+ '$char_type'(C, upper).
+type(prolog_var_start, C) :- ( C == '_' -> true ; '$char_type'(C, upper) ).
 type(prolog_identifier_continue, C) :- type(csym, C).
 type(prolog_symbol, C) :- memberchk(C, "#$&*+-./:<=>?@\\^~").
 type(ascii, C) :- '$char_type'(C, ascii).
@@ -64,17 +64,17 @@ type(cntrl, C) :- '$char_type'(C, control).
 type(digit, C) :- '$char_type'(C, decimal_digit).
 type(print, C) :- \+ '$char_type'(C, control).
 type(graph, C) :- graphic(C).
-type(lower, C) :- cased(C, upper, _).
-type(upper, C) :- cased(C, lower, _).
-type(punct, C) :- graphic(C), \+ '$char_type'(C, alphanumeric).
-type(space, C) :- '$char_type'(C, whitespace).
+type(lower, C) :- ( '$char_type'(C, lower) -> true ; cased(C, upper, _) ).
+type(upper, C) :- ( '$char_type'(C, upper) -> true ; cased(C, lower, _) ).
+type(punct, C) :- graphic(C), \+ is_alnum(C).
+type(space, C) :- is_space(C).
 type(end_of_line, C) :- memberchk(C, "\n\r\v\f").
 type(newline, '\n').
 type(period, C) :- memberchk(C, ".?!").
 type(quote, C) :- memberchk(C, "'\"`").
 type(paren, C) :- memberchk(C, "()[]{}").
-type(lower(Upper), C) :- cased(C, upper, Upper).
-type(upper(Lower), C) :- cased(C, lower, Lower).
+type(lower(Upper), C) :- type(lower, C), mapped_char(upper, C, Upper).
+type(upper(Lower), C) :- type(upper, C), mapped_char(lower, C, Lower).
 % Named the other way round in SWI-Prolog, too.
 type(to_lower(Upper), C) :- mapped_char(upper, C, Upper).
 type(to_upper(Lower), C) :- mapped_char(lower, C, Lower).
@@ -94,7 +94,18 @@ cased(C, Case, Other) :-
 
 graphic(C) :-
     \+ '$char_type'(C, control),
-    \+ '$char_type'(C, whitespace).
+    \+ is_space(C).
+
+% Not the superscripts and fractions of Latin-1.
+is_alnum(C) :-
+    '$char_type'(C, alphanumeric),
+    \+ memberchk(C, "²³¹¼½¾").
+
+% Not those that keep words together.
+is_space(C) :-
+    '$char_type'(C, whitespace),
+    char_code(C, Code),
+    \+ memberchk(Code, [0x85,0xa0,0x2007,0x202f]).
 
 %%%% Lists of characters that are no text, such as `[a,b]`. The engine reads them as strings, and
 %%%% stores them as such in clauses.
@@ -245,7 +256,7 @@ open_string(Text, Stream) :-
 % The path is that of an open file of the host, which closes it at the next request.
 open_text(Path, Stream) :-
     atom_chars(File, Path),
-    open(File, read, Stream).
+    open(File, read, Stream, [reposition(true)]).
 
 %% read_line_to_codes(+Stream, -Codes, ?Tail) is det.
 %

@@ -22,9 +22,12 @@ atom_codes_(Atom, Codes) :-
     ).
 
 number_codes_(Number, Codes) :-
-    (   nonvar(Number) -> number_codes(Number, Codes)
+    (   nonvar(Number) ->
+        (   number(Number), \+ ground(Codes) -> number_text(Number, Chars), spelled(codes, Chars, Codes)
+        ;   synod_guards:numeral_codes(Number, Codes)
+        )
     ;   listed(Codes, Chars),
-        number_chars(Number, Chars)
+        ( parsed_number(Chars, Parsed) -> Number = Parsed ; synod_guards:numeral_chars(Number, Chars) )
     ).
 
 atom_concat_(A, B, AB) :- concat(A, B, AB, atom).
@@ -37,7 +40,7 @@ sub_atom_(Atom, B, L, A, Sub) :- sub_text(atom, Atom, B, L, A, Sub).
 evaluated(Expression, Value) :-
     (   number(Expression) -> Value = Expression
     ;   with_function(Expression) -> eval(Expression, Value)
-    ;   Value is Expression
+    ;   synod_numbers:exact_value(Expression, Value)
     ).
 
 with_function(E) :-
@@ -106,23 +109,25 @@ function(succ(A), X) :- X is A+1.
 function(plus(A, B), X) :- X is A+B.
 function(cot(A), X) :- X is 1/tan(A).
 function(atan(A, B), X) :- X is atan2(A, B).
-function(log2(A), X) :- X is log(A)/log(2).
-function(log10(A), X) :-
-    X0 is log(A)/log(10),
-    N is round(X0),
-    % The quotient is a little less than 3 for 1000.
-    (   N >= 0, A =:= 10^N -> X is float(N)
-    ;   X = X0
-    ).
+function(log2(A), X) :- logarithm(2, A, X).
+function(log10(A), X) :- logarithm(10, A, X).
 function(log(A, B), X) :- X is log(B)/log(A).
 function(copysign(A, B), X) :- ( B < 0 -> X is -abs(A) ; X is abs(A) ).
 function(msb(A), X) :- must_be(positive_integer, A), msb(A, 0, X).
 
+% The quotient of the logarithms is a little less than 3 for 1000.
+logarithm(Base, A, X) :-
+    X0 is log(A)/log(Base),
+    N is round(X0),
+    (   ( N >= 0 -> A =:= Base^N ; A =:= rdiv(1, Base^(-N)) ) -> X is float(N)
+    ;   X = X0
+    ).
+
 % The quotient of two integers is one if nothing remains.
 quotient(A, B, X) :-
-    Y is A,
-    Z is B,
-    (   integer(Y), integer(Z), Z =\= 0, Y mod Z =:= 0 -> X is Y // Z
+    synod_numbers:exact_value(A, Y),
+    synod_numbers:exact_value(B, Z),
+    (   integer(Y), integer(Z), Z =\= 0, Y mod Z =:= 0 -> X is floor(Y // Z)
     ;   X is Y/Z
     ).
 
@@ -177,14 +182,21 @@ active_alone :-
     Module == user,
     \+ synod_program:uses_synod.
 
-partition_expansion(Goal0, Goal) :-
+% Whether the module that is being loaded has a predicate of this library, also without its dialect.
+is_imported(Module, Name, Arity) :-
+    Module \== swi,
+    '$predicate_defined'(Module, Name, Arity),
+    \+ synod_own:is_own(Module, Name, Arity).
+
+partition_expansion(Arity, Goal0, Goal) :-
     nonvar(Goal0),
     callable(Goal0),
     Goal0 \= _:_,
     Goal0 \= [_|_],
     Goal0 \== [],
-    active(Module),
+    loader:load_context(Module),
     Module \== user,
+    is_imported(Module, partition, Arity),
     Goal = Module:Goal0.
 
 %% terminal(?Items, ?List) is semidet.
@@ -347,12 +359,26 @@ has(Vars, Var) :-
     Var1 == Var,
     !.
 
+% For a module without the dialect.
+taken_goal(Goal, Other) :-
+    synod_dialect:only_swi(Goal, Other),
+    \+ active(_),
+    functor(Goal, Name, Arity),
+    synod_imports:may_go_to_swi(Name/Arity).
+
 % The engine works without this library, and asks it through these hooks.
 synod_dynamic:dialect_goal(Module, Goal0, swi:Goal) :-
     '$predicate_defined'(Module, '$swi', 0),
     swi:asserted_goal(Goal0, Goal).
-synod_numbers:dialect_evaluates(X, E) :- swi:is_expansion(X, E, _).
-synod_rules:dialect_source(Stored, Body) :- swi:original(Stored, Body).
+synod_control:dialect_solves(Goal, swi:Other) :- swi:taken_goal(Goal, Other).
+synod_numbers:dialect_evaluates(Goal) :-
+    (   Goal = (X is E) -> swi:is_expansion(X, E, _)
+    ;   Goal =.. [Order,A,B], swi:compared_expansion(Order, A, B, _)
+    ).
+synod_guards:dialect_replaces(Goal) :- swi:stand_in(Goal, _), swi:active(_).
+synod_rules:dialect_source(Stored, Body) :-
+    '$predicate_defined'(user, '$swi', 0),
+    swi:original(Stored, Body).
 
 :- initialization(set_output_state(state(0, 0, [], []))).
 % For good, even if loading ends with a failure, as it does to free the heap.
@@ -372,8 +398,9 @@ user:goal_expansion((pio:phrase_to_stream(format:format_(F, As), S), flush_outpu
     swi:active(_),
     Goal = swi:format_(S, F, As).
 user:term_expansion((Head :- Body0), (Head :- Body)) :-
-    swi:active(_),
-    ( swi:updated(Body0, Body) -> true ; swi:with_lists(Body0, Body) ).
+    (   loader:load_context(M), swi:is_imported(M, setarg, 3), swi:updated(Body0, Body) -> true
+    ;   swi:active(_), swi:with_lists(Body0, Body)
+    ).
 user:term_expansion(Clause, _) :-
     swi:active(_),
     swi:note_stored(Clause),
@@ -382,7 +409,14 @@ user:term_expansion((:- swi_lists(Strings, File, Pairs)), (:- initialization(tru
     swi:known_lists(Strings),
     swi:clause_lists(File, Pairs).
 user:goal_expansion((X = Y), swi:terminal(Y, X)) :- var(X), swi:is_terminal(Y), swi:active(_).
-user:goal_expansion(assert(C), assertz(C1)) :- swi:active(M), ( M == user -> C1 = C ; C1 = M:C ).
+user:goal_expansion(assert(C), G) :-
+    loader:load_context(M),
+    swi:is_imported(M, assert, 1),
+    (   M == user -> G = assertz(C)
+    % The module's own expansions have had their turn.
+    ;   synod_program:prepared(M) -> loader:goal_expansion(assertz(C), M, G)
+    ;   G = assertz(M:C)
+    ).
 user:goal_expansion(assertz(C), swi:assertz_(C)) :- swi:active_alone.
 user:goal_expansion(asserta(C), swi:asserta_(C)) :- swi:active_alone.
 user:goal_expansion(clause(H, B), swi:clause_(H, B)) :- swi:active_alone.
@@ -394,9 +428,9 @@ user:goal_expansion(listing(PI), swi:listing(File, PI)) :-
     swi:active(_),
     prolog_load_context(source, File).
 user:goal_expansion(partition(G, Xs, Is, Es), partition(G1, Xs, Is, Es)) :-
-    swi:partition_expansion(G, G1).
+    swi:partition_expansion(4, G, G1).
 user:goal_expansion(partition(G, Xs, Ls, Es, Gs), partition(G1, Xs, Ls, Es, Gs)) :-
-    swi:partition_expansion(G, G1).
+    swi:partition_expansion(5, G, G1).
 user:goal_expansion((X is E), G) :- swi:is_expansion(X, E, G).
 user:goal_expansion((A =:= B), G) :- swi:compared_expansion(=:=, A, B, G).
 user:goal_expansion((A =\= B), G) :- swi:compared_expansion(=\=, A, B, G).

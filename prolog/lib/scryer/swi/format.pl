@@ -22,7 +22,8 @@ format_(Output, Format, Arguments) :-
         sink(Output, Chars)
     ;   compound(Output) -> must_be_sink(Output)
     ;   current_output(Stream), Stream == Output ->
-        bb_get(swi_column, Column),
+        % Without the dialect, write/1 and nl/0 do not count columns.
+        ( synod_terms:has_swi -> bb_get(swi_column, Column) ; Column = 0 ),
         formatted(Format, Arguments, Column, Chars),
         put_text(Chars)
     ;   formatted(Format, Arguments, 0, Chars),

@@ -57,9 +57,9 @@ succ(X, Y) :-
 
 %% plus(?X, ?Y, ?Z) is det.
 plus(X, Y, Z) :-
-    (   var(Z) -> Z is X+Y
-    ;   var(Y) -> Y is Z-X
-    ;   var(X) -> X is Z-Y
+    (   var(Z) -> N is X+Y, synod_numbers:unbox(N, Z)
+    ;   var(Y) -> N is Z-X, synod_numbers:unbox(N, Y)
+    ;   var(X) -> N is Z-Y, synod_numbers:unbox(N, X)
     ;   Z =:= X+Y
     ).
 
@@ -129,7 +129,7 @@ sumlist(Xs, Sum) :- sum_list(Xs, Sum).
 
 sum_list(Xs, Sum) :- list(Xs), sum_list(Xs, 0, Sum).
 
-sum_list([], Sum, Sum).
+sum_list([], Boxed, Sum) :- synod_numbers:unbox(Boxed, Sum).
 sum_list([X|Xs], Sum0, Sum) :-
     evaluated(X, Value),
     Sum1 is Sum0+Value,

@@ -11,17 +11,16 @@ main :-
     forall(nth1(I, Fields, Field), format("~d: ~w~n", [I, Field])).
 ```
 
-- Your own definitions override the library's, except for `format/2,3`.
+- Your own definitions override the library's.
 - Built-ins such as `write/1` and `is/2` behave as in SWI-Prolog in modules that import this library, through goal
-  expansion. Numbers sort by value in the whole program.
+  expansion. Numbers sort by value in the whole program. A predicate that is only autoloaded changes neither.
 - Strings are lists of characters, and `""` is `[]`. String literals and results of string predicates print as text.
   `[a,b]` prints as a list, unless `"ab"` occurs in the same clause or, for a clause head, in the same file. `atomic/1`
   fails for text, and `compound/1` succeeds.
 - **Facts and events do not distinguish `[a,b]` from `"ab"`.** Both count as text, unless the program contains `[a,b]`
   and no `"ab"`. This affects printing, `string/1` and `is_list/1`, which can fail for `[a,b]` from an event. Where it
   matters, store text as atoms, test for lists with `( L == [] ; L = [_|_] )`, and print lists of letters item by item.
-- Text in grammar rules also matches codes, but only in files that import or autoload this library, as with
-  `library(dcg/basics)`.
+- Text in grammar rules also matches codes, but only in files that import this library or `library(dcg/basics)`.
 - `setarg/3` works only on a term created in the same clause by `duplicate_term/2` or `functor/3`.
 - Not supported: `nb_setarg/3`, dicts, `=>` rules, plunit, clause references, dates, heaps, red-black trees and negative
   zero.

@@ -48,11 +48,8 @@ atomic_text(X, Chars) :-
 
 text_(X, Chars) :-
     (   X == [] -> Chars = []
-    ;   atom(X) ->
-        % atom_chars/2 fails for the atom of an instantiation_error of the engine's arithmetic.
-        functor(X, Atom, 0),
-        atom_chars(Atom, Chars)
-    ;   number(X) -> number_chars(X, Chars)
+    ;   atom(X) -> atom_chars(X, Chars)
+    ;   number(X) -> number_text(X, Chars)
     ;   complete(X),
         (   '$is_partial_string'(X) -> Chars = X
         ;   codes_chars(X, Chars)
@@ -298,14 +295,7 @@ mapped_char(lower, C, D) :-
     char_code(C, X),
     (   X >= 0'A, X =< 0'Z -> Y is X+32, char_code(D, Y)
     ;   X < 192 -> D = C
-        % The engine only tells upper cases. A letter's lower case is at one of few distances.
-    ;   member(Distance, [32,1,80,48,38,37,64,63]),
-        Y is X+Distance,
-        char_code(D0, Y),
-        '$char_type'(D0, alphabetic),
-        '$char_type'(D0, upper([C])) ->
-        D = D0
-    ;   D = C
+    ;   synod_repairs:lower_case(C, [D|_])
     ).
 
 %% number_string(?Number, ?String) is semidet.
@@ -314,7 +304,7 @@ number_string(Number, String) :-
         text(String, text, Chars),
         parsed_number(Chars, Number)
     ;   number(Number) ->
-        number_chars(Number, Chars),
+        number_text(Number, Chars),
         string(Chars, String)
     ;   var(Number) -> throw(error(instantiation_error, _))
     ;   throw(error(type_error(number, Number), _))
@@ -326,7 +316,7 @@ atom_number(Atom, Number) :-
         parsed_number(Chars, Number)
     ;   nonvar(Atom) -> throw(error(type_error(atom, Atom), _))
     ;   number(Number) ->
-        number_chars(Number, Chars),
+        number_text(Number, Chars),
         atom_chars(Atom, Chars)
     ;   var(Number) -> throw(error(instantiation_error, _))
     ;   throw(error(type_error(number, Number), _))
@@ -340,8 +330,39 @@ parsed_number(Chars, Number) :-
     ),
     '$char_type'(D, decimal_digit),
     with_point(Chars1, Chars2),
-    catch(number_chars(Number0, Chars2), error(syntax_error(_), _), fail),
+    (   catch(synod_guards:numeral_chars(Number0, Chars2), error(syntax_error(_), _), fail) -> true
+    ;   Chars1 = [-|Digits] -> other_number(Digits, Size), Number0 is -Size
+    ;   other_number(Chars1, Number0)
+    ),
     Number = Number0.
+
+% What only SWI-Prolog reads: 16'ff, 0xff_ff, 1r3 and 1 000.
+other_number(Chars, Number) :-
+    (   Chars = ['0',Letter|Digits], memberchk(Letter-Radix, [x-16,o-8,b-2]) -> in_radix(Digits, Radix, Number)
+    ;   append(Before, ['\''|Digits], Chars) -> in_radix(Before, 10, Radix), Radix >= 2, Radix =< 36, in_radix(Digits, Radix, Number)
+    ;   append(Before, [r|Digits], Chars) ->
+        in_radix(Before, 10, Above),
+        in_radix(Digits, 10, Below),
+        Below > 0,
+        synod_numbers:exact_value(rdiv(Above, Below), Number)
+    ;   in_radix(Chars, 10, Number)
+    ).
+
+in_radix([C|Cs], Radix, Number) :-
+    in_radix(Cs, C, Radix, 0, Number).
+
+in_radix(Cs, C, Radix, Number0, Number) :-
+    char_code(C, Code),
+    (   Code >= 0'0, Code =< 0'9 -> Weight is Code-0'0
+    ;   Code >= 0'A, Code =< 0'Z -> Weight is Code-0'A+10
+    ;   Code >= 0'a, Code =< 0'z, Weight is Code-0'a+10
+    ),
+    Weight < Radix,
+    Number1 is Number0*Radix+Weight,
+    (   Cs == [] -> Number = Number1
+    ;   Cs = [Gap,Next|Rest], ( Gap == '_' ; Gap == ' ' ) -> in_radix(Rest, Next, Radix, Number1, Number)
+    ;   Cs = [Next|Rest], in_radix(Rest, Next, Radix, Number1, Number)
+    ).
 
 % Scryer wants 1.0e10 for SWI-Prolog's 1e10.
 with_point(Chars0, Chars) :-
@@ -404,6 +425,7 @@ parsed(Chars, Term, Bindings) :-
     ;   Chars1 = ['\x0\'|_] -> throw(error(syntax_error(illegal_character), _))
     ;   append(Chars1, " .", Chars2),
         '$read_term_from_chars'(Chars2, Term0, _, _, Bindings),
+        synod_width:check_text(Chars2),
         (   ( bb_get(swi_lists, none) ; memberchk('"', Chars1) ) -> Term = Term0
         ;   % What looks like text has been written as a list.
             with_cells(Term0, Term)
@@ -434,12 +456,14 @@ split_string(Text, Separators, Pad, Strings) :-
     stripped(Chars0, Pads, Chars),
     fields(Chars, Seps, Pads, Strings).
 
-fields(Chars0, Seps, Pads, [String|Strings]) :-
-    without_prefix(Chars0, Pads, Chars),
+% A separator that is padding, too, takes the padding behind it along.
+fields(Chars, Seps, Pads, [String|Strings]) :-
     field(Chars, Seps, Field, Rest),
-    without_suffix(Field, Pads, Field1),
+    stripped(Field, Pads, Field1),
     string(Field1, String),
-    (   Rest = [_|Chars1] -> fields(Chars1, Seps, Pads, Strings)
+    (   Rest = [Sep|Chars1] ->
+        ( memberchk(Sep, Pads) -> without_prefix(Chars1, Pads, Chars2) ; Chars2 = Chars1 ),
+        fields(Chars2, Seps, Pads, Strings)
     ;   Strings = []
     ).
 
@@ -534,10 +558,16 @@ split_at(Chars, Sep, [Atom|Atoms]) :-
 % Writes Text with one space between its words, and none around it. Output is as for format/3.
 normalize_space(Output, Text) :-
     text(Text, atomic, Chars),
-    split_string(Chars, " \t\r\n", " \t\r\n", Parts0),
+    with_blanks(Chars, Spaced),
+    split_string(Spaced, " ", " ", Parts0),
     exclude(=([]), Parts0, Parts),
     joined(Parts, " ", Chars1),
     format_(Output, "~s", [Chars1]).
+
+with_blanks([], []).
+with_blanks([C|Cs], [D|Ds]) :-
+    ( '$char_type'(C, whitespace), \+ char_code(C, 0x85) -> D = ' ' ; D = C ),
+    with_blanks(Cs, Ds).
 
 atomics_to_string(Parts, String) :-
     list(Parts),

@@ -38,6 +38,18 @@ collect(Chars) :-
 
 % collected(:Goal, -Chars): what once(Goal) writes to the current output.
 collected(Goal, Chars) :-
+    \+ synod_terms:has_swi,
+    !,
+    % Without the dialect, built-in predicates write to the stream themselves.
+    synod_host:host(text([]), Path),
+    atom_chars(File, Path),
+    current_output(Old),
+    setup_call_cleanup(
+        ( open(File, write, Out), open(File, read, In), set_output(Out) ),
+        ( call(Goal) -> flush_output(Out), get_n_chars(In, _, Chars) ),
+        ( set_output(Old), close(Out), close(In) )
+    ).
+collected(Goal, Chars) :-
     output_state(State),
     State = state(_, Depth, _, _),
     Depth1 is Depth+1,
@@ -119,7 +131,7 @@ styled(Term, Style, Chars) :-
 % is_plain(@Term): the engine writes Term in the same way, and faster.
 is_plain(Term) :-
     (   integer(Term) -> true
-    ;   atom(Term) -> true
+    ;   atom(Term) -> Term \== '\'\''
     ;   nonvar(Term), Term = [X|Xs] ->
         \+ ( atom(X), is_text(Term) ),
         is_plain(X),
@@ -187,6 +199,8 @@ variable_text(Var, style(_, _, Names, _, _), Chars) :-
 
 atom_text(Atom, style(Quoted, _, _, _, _), Chars) :-
     (   Quoted == false -> text_(Atom, Chars0), ( Atom == [] -> Chars = "[]" ; Chars = Chars0 )
+    % The engine would write the empty atom.
+    ;   Atom == '\'\'' -> Chars = "'\\'\\''"
     ;   '$write_term_to_chars'(Chars, Atom, true, false, true, [], 0, true)
     ).
 
@@ -214,6 +228,7 @@ float_parts(Chars, Digits, Point) :-
         E = 0
     ),
     append(Whole, ['.'|Fraction], Mantissa),
+    !,
     append(Whole, Fraction, Digits0),
     length(Whole, N),
     without_prefix(Digits0, "0", Digits1),

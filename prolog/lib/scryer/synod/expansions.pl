@@ -69,6 +69,15 @@ note_declared :-
     prolog_load_context(module, Module),
     retract(declaring(Module)).
 
+% A rule of on/1 is followed by the clause that undoes it, unless no other head overlaps with its own. The loader expands both again.
+handler_expansion(Trigger, Body, [Rule, Undoing]) :-
+    Rule = (on(Trigger) :- Body),
+    \+ is_undoing(Body),
+    \+ findall(x, synod_program:handler_head(Trigger), [_]),
+    \+ ( bb_get(synod_undone_rule, Last), synod_terms:subsumes(Last, Rule), synod_terms:subsumes(Rule, Last) ),
+    bb_put(synod_undone_rule, Rule),
+    undoing_clause(Trigger, Undoing).
+
 % A directive that does nothing, because a term cannot be expanded to no term.
 nothing((:- initialization(true))).
 

@@ -44,6 +44,8 @@ user:term_expansion((:- set_prolog_flag(Flag, Value)), Terms) :-
 user:term_expansion(Clause, Terms) :-
     synod:replicated_clause(Clause, PI),
     synod:refuse_clause(PI, Terms).
+user:term_expansion((on(Trigger) :- Body), Clauses) :-
+    synod:handler_expansion(Trigger, Body, Clauses).
 user:term_expansion(_, _) :-
     synod:note_declared,
     fail.

@@ -5,6 +5,7 @@
 - In an argument of a meta-predicate, and in a query, the loader drops a module that is still a variable, and so calls
   another module's predicate.
 - It cannot compile a goal with two modules, which `m:sort(A, B)` has once it is expanded.
+- It refuses some forms of goals that library(swi) solves; see synod_dialect.
 
 Only files are rewritten in which the check pass has seen such a construct. What its compiler takes wrongly is
 in synod_normal.
@@ -15,6 +16,8 @@ in synod_normal.
 :- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
 :- use_module(library(lists), [member/2]).
 
+:- dynamic(dialect_solves/2).   % +Goal, -Other: a hook, by which library(swi) takes the goals that only it allows
+
 %% standard_control(+Goal0, -Goal, -IsChanged) is det.
 %
 % Goal does in the machine what Goal0 says. IsChanged is true, or stays unbound.
@@ -24,8 +27,10 @@ standard_control(Goal0, Goal, IsChanged) :-
         IsChanged = true,
         standard_control(Goal1, Goal, _)
     ;   Goal0 = Module:Goal1 ->
-        Goal = Module:Goal2,
-        standard_control(Goal1, Goal2, IsChanged)
+        (   Module == swi -> Goal = Goal0
+        ;   standard_control(Goal1, Goal2, IsChanged),
+            ( nonvar(Goal2), Goal2 = Inner:_, Inner == swi -> Goal = Goal2 ; Goal = Module:Goal2 )
+        )
     ;   functor(Goal0, Name, Arity), kinds(Name, Arity, Kinds) ->
         Goal0 =.. [_|Arguments0],
         standard_arguments(Arguments0, Kinds, Arguments, IsChanged),
@@ -38,6 +43,8 @@ rewritten(Module:Goal, synod_control:within(Module, Goal)) :-
 % The loader would put the goal in the place of a later call of Var.
 rewritten(Var = Goal, Goal = Var) :-
     synod_calls:is_open_binding(Var, Goal).
+rewritten(Goal, Other) :-
+    dialect_solves(Goal, Other).
 rewritten((Soft ; Else), Goal) :-
     soft_cut(Soft, Condition, Then),
     Goal = (
@@ -61,7 +68,7 @@ kinds(Name, Arity, Kinds) :-
     \+ synod_calls:is_other(Name/Arity),
     (   member(Name, [call, foldl, maplist]) -> Extra is Arity-1, Kinds = [Extra]
     ;   Name == (^), Arity == 2 -> Kinds = [?, 0]
-    ;   synod_calls:meta(Name, Arity, Spec), Spec =.. [_|Kinds]
+    ;   ( synod_calls:meta(Name, Arity, Spec) -> true ; synod_calls:library_meta(Name, Arity, Spec) ), Spec =.. [_|Kinds]
     ).
 
 standard_arguments([], _, [], _).
@@ -69,7 +76,9 @@ standard_arguments([A0|As0], Kinds0, [A|As], IsChanged) :-
     (   Kinds0 = [Kind|Kinds] -> true
     ;   Kind = (?), Kinds = []
     ),
-    (   ( Kind == (^) ; integer(Kind), Kind =< 4 ) -> standard_control(A0, A, IsChanged)
+    % As a closure, format(Stream, Text) has the form of another goal.
+    (   integer(Kind), Kind > 0, nonvar(A0), A0 = format(_, _) -> A = A0
+    ;   ( Kind == (^) ; integer(Kind), Kind =< 4 ) -> standard_control(A0, A, IsChanged)
     ;   A = A0
     ),
     standard_arguments(As0, Kinds, As, IsChanged).
@@ -165,6 +174,7 @@ in_module(Module, Goal0, Goal) :-
 % What the loader would make of a goal that was built at run time.
 expanded_goal(Goal, Module, Expanded) :-
     (   callable(Goal) ->
+        synod_numbers:note_expressions(Goal),
         standard_control(Goal, Standard, _),
         in_module(Module, Standard, Qualified),
         loader:expand_goal(Qualified, Module, Expanded)

@@ -188,6 +188,11 @@ note_moved(Module, Head) :-
     ;   true
     ).
 
+abolished(Module, Name, Arity) :-
+    (   is_extended(Name, Arity, Module) -> retractall(is_extended(Name, Arity, Module))
+    ;   true
+    ).
+
 note(Fact) :-
     (   '$module_call'(synod_dynamic, Fact) -> true
     ;   native(z, synod_dynamic, Fact, true)
@@ -237,8 +242,7 @@ ask_host(Module, Head0) :-
 loaded(Module) :-
     bb_put(synod_reads, false),
     (   moved(Name, Arity, Where), functor(Head, Name, Arity), take_loaded(Where, Head), fail
-    ;   synod_rules:due(Name, Arity, Where),
-        functor(Head, Name, Arity), '$head_is_dynamic'(Where, Head), move(z, Where, Head), fail
+    ;   synod_rules:due(Name, Arity, Where), move_loaded(Where, Name, Arity), fail
     ;   exports(Module, PIs),
         member(Name/Arity, PIs),
         functor(Head, Name, Arity),
@@ -250,10 +254,18 @@ loaded(Module) :-
     ;   true
     ).
 
-take_loaded(Module, Head) :-
-    has_moved(Module, Head),
-    native_clauses(Module, Head, _, [_,Clause|Clauses]),
+move_loaded(Module, Name, Arity) :-
     functor(Head, Name, Arity),
+    '$head_is_dynamic'(Module, Head),
+    is_managed(Module, Head),
+    ( take_loaded(Module, Head) -> true ; move(z, Module, Head) ).
+
+take_loaded(Module, Head) :-
+    functor(Head, Name, Arity),
+    (   has_moved(Module, Head) -> native_clauses(Module, Head, _, [_,Clause|Clauses])
+    % The machine has forgotten at the move that the predicate is discontiguous, and has put them in the place of the switch.
+    ;   is_extended(Name, Arity, Module), '$head_is_dynamic'(Module, Head), native_clauses(Module, Head, _, [Clause|Clauses])
+    ),
     (   is_extended(Name, Arity, Module) -> How = further
     ;   How = anew
     ),
@@ -275,7 +287,7 @@ store(End, Module, Head, Body) :-
     outline(Head, 64, Outline, Loss),
     (   Body == true, var(Loss) -> Row = none
     ;   must_be_finite(End, Head-Body),
-        ( synod_repairs:has_stream(Head-Body) -> refuse(End, representation_error(stream)) ; true ),
+        ( has_stream(Head-Body) -> refuse(End, representation_error(stream)) ; true ),
         next_number(Row),
         (   Body == true -> true
         ;   add_rule(End, Module, Row, Head, Body)
@@ -283,6 +295,13 @@ store(End, Module, Head, Body) :-
         native(z, synod_dynamic, row(Row, Head, Body), true)
     ),
     change(Module, Head, add(Module, Outline, End, Row)).
+
+% The compiler panics at one. Term must be finite.
+has_stream(Term) :-
+    (   \+ compound(Term) -> atomic(Term), \+ atom(Term), \+ number(Term)
+    ;   Term = [Item|Items] -> ( has_stream(Item) -> true ; has_stream(Items) )
+    ;   Term =.. [_|Arguments], has_stream(Arguments)
+    ).
 
 must_be_finite(End, Clause) :-
     (   synod_terms:is_acyclic(Clause) -> true
@@ -300,6 +319,7 @@ add_rule(End, Module, Row, Head, Body) :-
     (   '$head_is_dynamic'(Module, '$store'(_, _, _)) -> true
     ;   native(z, Module, '$store'(0, none, none), true)
     ),
+    synod_numbers:note_expressions(Head-Body),
     runnable(Body, Module, '$set_cp'(Cut), Goal),
     catch(synod_dynamic:compiled(z, Module, '$store'(Row, Head, Cut), Goal), error(Error, _), true),
     (   var(Error) -> true
@@ -325,10 +345,12 @@ runnable(Body, M, Cut, Goal) :-
 corrected(Module, Goal0, Goal) :-
     synod_terms:expansion(Goal0, Goal1),
     runnable(Goal1, Module, !, Goal).
-corrected(_, Goal, synod_guards:Guard) :-
-    synod_guards:guard(Goal, Guard).
 corrected(Module, Goal0, Goal) :-
     dialect_goal(Module, Goal0, Goal).
+corrected(_, Goal, synod_guards:Guard) :-
+    synod_guards:guard(Goal, Guard).
+corrected(_, Goal0, Goal) :-
+    synod_numbers:corrected(Goal0, Goal).
 % call/1 expands a conjunction, but not a single goal that the loader has looked up.
 corrected(Module, Goal0, Goal) :-
     compound(Goal0),
@@ -345,6 +367,11 @@ corrected_arguments([Kind|Kinds], Module, [A0|As0], [A|As], IsChanged) :-
     (   Kind == 0, synod_rules:closure(Module, A0, A1), callable(A1), corrected(Module, A1, A2) ->
         IsChanged = true,
         ( A2 = _:_ -> A = A2 ; A = Module:A2 )
+    % Such a closure is expanded when it is called.
+    ;   integer(Kind), Kind > 0, synod_rules:closure(Module, A0, A1), callable(A1), A1 \= _:_,
+        \+ \+ ( loader:complete_partial_goal(Kind, A1, _, _, Whole), corrected(Module, Whole, _) ) ->
+        IsChanged = true,
+        A = call(Module:A1)
     ;   A = A0
     ),
     corrected_arguments(Kinds, Module, As0, As, IsChanged).
@@ -438,8 +465,29 @@ copy(Module, Head, Goal) :-
     ;   native(z, Module, Copy, fail)
     ),
     switch_goal(General, Switch),
-    replace(z, Module, Switch, Copy),
-    renamed(Head, Name, Goal).
+    findall(N1, ( synod_dynamic:native_clause(Module, Copy, _), synod_dynamic:integer_key(1, Copy, N1) ), Places0),
+    sort(Places0, Places),
+    General =.. [_|Arguments0],
+    unboxing(Arguments0, 1, Places, Arguments, Call, Unboxed),
+    Unboxed =.. [Name|Arguments],
+    replace(z, Module, Switch, Call),
+    Head = General,
+    Goal = Switch.
+
+integer_key(N0, Head, N) :-
+    arg(N0, Head, Argument),
+    (   var(Argument) -> N1 is N0+1, integer_key(N1, Head, N)
+    ;   integer(Argument), N = N0
+    ).
+
+% The index of a copy would not find a boxed integer, and the program was loaded before it had these clauses.
+unboxing([], _, _, [], Last, Last).
+unboxing([A0|As0], N0, Places, [A|As], Goal, Last) :-
+    (   member(N0, Places) -> Goal = (synod_numbers:unbox(A0, A), Next)
+    ;   A = A0, Goal = Next
+    ),
+    N is N0+1,
+    unboxing(As0, N, Places, As, Next, Last).
 
 copy_clause(Module, Head0, Body0) :-
     runnable(Body0, Module, !, Body),

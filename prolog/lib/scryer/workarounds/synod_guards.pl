@@ -8,12 +8,17 @@ synod_repairs. `tests/long/builtins` looks for more of both.
 
 :- use_module(library(synod_host), [host/2, host_do/1]).
 
+:- dynamic(dialect_replaces/1). % +Goal: a hook, by which library(swi) claims a goal
+
 %%%% Built-in predicates. The arguments keep their order, so that the loader can use the guard of a closure as it is.
 
 % guard(?Goal, ?Guard)
 guard(arg(N, Term, Argument), argument(N, Term, Argument)).
 guard(copy_term(Term, Copy), copied(Term, Copy)).
 guard(char_code(Char, Code), code_of(Char, Code)).
+guard(atom_chars(Atom, Chars), chars_of(Atom, Chars)).
+guard(number_chars(Number, Chars), numeral_chars(Number, Chars)).
+guard(number_codes(Number, Codes), numeral_codes(Number, Codes)).
 guard(put_code(Code), code_put(Code)).
 guard(put_code(Stream, Code), code_put(Stream, Code)).
 guard(get_code(Code), code_got(Code)).
@@ -46,6 +51,66 @@ code_of(Char, Code) :-
     ( var(Char) -> small_code(Code, character_code, char_code/2) ; true ),
     char_code(Char, Code).
 
+% The machine takes [a,X] for ground, and then fails.
+chars_of(Atom, Chars) :-
+    atom_chars(Atom, Chars),
+    !.
+chars_of(Atom, Chars) :-
+    var(Atom),
+    \+ synod_terms:is_ground(Chars),
+    throw(error(instantiation_error, atom_chars/2)).
+
+% The machine takes ['1',X] for ground, too, and reads "1_" as 1.
+numeral_chars(Number, Chars) :-
+    (   var(Chars) -> number_chars(Number, Chars)
+    ;   number(Number), \+ synod_terms:is_ground(Chars) ->
+        builtins:can_be_list(Chars, number_chars/2),
+        builtins:chars_or_vars(Chars, number_chars/2),
+        number_chars(Number, Written),
+        Chars = Written
+    ;   must_end_in_digits(Chars, number_chars/2),
+        number_chars(Number, Chars)
+    ).
+
+% It also writes the codes of some floats as 1e16, which is no number.
+numeral_codes(Number, Codes) :-
+    (   synod_terms:is_ground(Codes) ->
+        (   synod_terms:is_list(Codes), lists:member(0'_, Codes) ->
+            number_codes(_, Codes),
+            atom_codes(Atom, Codes),
+            atom_chars(Atom, Chars),
+            must_end_in_digits(Chars, number_codes/2)
+        ;   true
+        ),
+        number_codes(Number, Codes)
+    ;   float(Number) ->
+        builtins:can_be_list(Codes, number_codes/2),
+        builtins:codes_or_vars(Codes, number_codes/2),
+        number_chars(Number, Chars),
+        codes_of(Chars, Codes)
+    ;   number_codes(Number, Codes)
+    ).
+
+codes_of([], []).
+codes_of([Char|Chars], [Code|Codes]) :-
+    '$char_code'(Char, Found),
+    Code = Found,
+    codes_of(Chars, Codes).
+
+must_end_in_digits(Chars, Context) :-
+    (   '$is_partial_string'(Chars), synod_terms:is_list(Chars), has_open_group(Chars) ->
+        throw(error(syntax_error(unexpected_end_of_file), Context))
+    ;   true
+    ).
+
+has_open_group(Chars) :-
+    Chars = [Char|Rest],
+    (   Rest = ['_'|After], is_digit(Char), \+ ( lists:member(Later, After), is_digit(Later) ) -> true
+    ;   has_open_group(Rest)
+    ).
+
+is_digit(Char) :- '$char_type'(Char, decimal_digit).
+
 code_put(Code) :- small_code(Code, character_code, put_code/1), put_code(Code).
 code_put(Stream, Code) :- small_code(Code, character_code, put_code/2), put_code(Stream, Code).
 code_got(Code) :- small_code(Code, in_character_code, get_code/1), get_code(Code).
@@ -77,7 +142,9 @@ term_read(Term, Options) :- current_input(Stream), term_read(Stream, Term, Optio
 
 % At a byte that is no UTF-8 the machine succeeds without a term, and peeks an end where the stream has none.
 term_read(Stream, Term, Options) :-
+    synod_width:offset(Stream, From),
     read_term(Stream, Found, Options),
+    synod_width:check_stream(Stream, From),
     (   var(Found), '$stream_property'(Stream, end_of_stream, End), End == not, peek_char(Stream, Next), Next == end_of_file ->
         throw(error(syntax_error(invalid_data), read_term/3))
     ;   Term = Found
@@ -90,6 +157,8 @@ opened(File, Mode, Stream, Options) :-
     ( atom(File) -> atom_chars(File, Path) ; Path = File ),
     (   catch(error:must_be(chars, Path), error(_, _), false), '$directory_exists'(Path) ->
         throw(error(permission_error(open, source_sink, File), open/4))
+    % synod_width reads long terms again.
+    ;   Mode == read, synod_terms:is_list(Options), \+ lists:member(reposition(_), Options) -> open(File, Mode, Stream, [reposition(true)|Options])
     ;   open(File, Mode, Stream, Options)
     ).
 
@@ -144,6 +213,8 @@ in_library(time, '$current_time'(Text), time_text(Text)).
 in_library(time, '$cpu_now'(Seconds), processor_time(Seconds)).
 in_library(uuid, crypto_n_random_bytes(Count, Bytes), uuid_bytes(Count, Bytes)).
 in_library(arithmetic, msb_(N, Start, Bits), bits(N, Start, Bits)).
+in_library(arithmetic, '$popcount'(N, Count), ones(N, Count)).
+in_library(arithmetic, write_term_to_chars(Rational, _, Chars), fraction_chars(Rational, Chars)).
 in_library(dif, X \= Y, apart(X, Y)).
 
 % The terms do not unify, whatever their constraints. To try with these would run frozen goals, and clpz would throw at a
@@ -226,6 +297,21 @@ bits(N, Start, Bits) :-
         bits(Half, Next, Bits)
     ).
 
+% The machine would count the bits of a word.
+ones(N, Count) :-
+    (   N < 0 -> throw(error(domain_error(not_less_than_zero, N), popcount/2))
+    ;   '$popcount'(N, Found), Count = Found
+    ).
+
+% The library takes a rational apart by its text, and would fail for a whole one.
+fraction_chars(Rational, Chars) :-
+    (   integer(Rational) -> number_chars(Rational, Digits), lists:append(Digits, " rdiv 1", Chars)
+    ;   rational(Rational) -> '$write_term_to_chars'(Chars, Rational, false, false, false, [], 0, false)
+    ;   var(Rational) -> throw(error(instantiation_error, rational_numerator_denominator/3))
+    ;   Rational = rdiv(_, _) -> Value is Rational, fraction_chars(Value, Chars)
+    ;   throw(error(type_error(rational, Rational), rational_numerator_denominator/3))
+    ).
+
 %%%% The clock and chance. The host records what a run takes of them, and has the values of a run that is repeated.
 
 seeded(Seed) :-
@@ -282,6 +368,7 @@ hook((user:goal_expansion(Goal, synod_guards:Guard) :- '$prolog_lc_module'(Loadi
 
 guarded(Goal, synod_guards:Guard) :-
     \+ is_safe(Goal),
+    \+ dialect_replaces(Goal),
     synod_rules:may_replace,
     guard(Goal, Guard).
 
@@ -293,6 +380,12 @@ is_safe(arg(_, _, _)) :-
     '$prolog_lc_module'(Module),
     ( Module == clpz ; Module == clpb ).
 
+% The library would make -3 of -2.0.
+user:term_expansion((number_to_rational(Epsilon, Real, Fraction) :- Body), (number_to_rational(Epsilon, Real, Fraction) :- Whole)) :-
+    '$prolog_lc_module'(Loading),
+    Loading == arithmetic,
+    Body \= (_ -> _ ; _),
+    Whole = ( number(Epsilon), Epsilon >= 0, number(Real), Exact is Real rdiv 1, integer(Exact) -> Fraction = Exact ; Body ).
 user:term_expansion((:- '$synod_guards'), Hooks) :-
     findall(Hook, synod_guards:hook(Hook), Hooks).
 

@@ -9,13 +9,16 @@ The compiler loses track of where a variable lives. Each clause that it gets is 
 3. A variable that may live on the stack leaves its frame at one place only: into a term, or with the last call. The compiler
    guards the first such place, and takes later ones for safe.
 4. The first call does not share registers with the tests before it, where one would be written over.
-5. A list that begins with a character stands in a head only as the key of an index. The machine takes any compound for
-   such a list there: "ab" matches f(X, Y).
+5. Of a list that begins with a character, a head has only that character, and only as the key of an index. The machine takes
+   any compound for such a list there: "ab" matches f(X, Y) and [a|f(X, Y)].
+6. An atom reaches a meta-predicate of the program in a variable. The compiler would make it a compound without arguments.
 
 Most clauses have that form already. This file is loaded first, and so has to be in normal form as it is written.
 */
 
 :- module(synod_normal, []).
+
+:- dynamic(own_meta_predicate/2). % Name, Arity: the program may look into the goals that it gets
 
 %% normal_clause(+Clause0, -Clause) is det.
 %
@@ -75,8 +78,14 @@ repeats_before_text([A|As], Var, Repeats) :-
     ;   repeats_before_text(As, Var, Repeats)
     ).
 
+% With library(swi) a string stays whole, at the price of the index: it would take the first character and the rest for a list.
 key_without_text(Key0, Key, Body0, Body) :-
-    (   is_text(Key0) -> Key0 = [Char|Rest0], Key = [Char|Rest], key_without_text(Rest0, Rest, Body0, Body)
+    is_string(Key0),
+    '$module_exists'(swi),
+    !,
+    both(Key = Key0, Body0, Body).
+key_without_text(Key0, Key, Body0, Body) :-
+    (   is_text(Key0) -> Key0 = [Char|Rest0], Key = [Char|Rest], parts_without_text([Rest0], [Rest], Body0, Body)
     ;   parts_without_text([Key0], [Key], Body0, Body)
     ).
 
@@ -104,6 +113,13 @@ is_text(Term) :-
     atom(Char),
     '$atom_length'(Char, 1).
 
+is_string(Term) :-
+    is_text(Term),
+    Term = [_|Rest],
+    is_text(Rest),
+    '$partial_string_tail'(Term, Tail),
+    Tail == [].
+
 % companion(+Clause, -Head): for a clause whose key is text. Head has a key that is none, at the same place.
 companion(Clause, Head) :-
     compound(Clause),
@@ -127,6 +143,7 @@ text_key(N0, Head, N) :-
 % steps(+Body, +Module, +Cut, -Steps, ?Tail): Module is [] for the clause's own, and Cut is what a cut becomes.
 steps(Body, Module, Cut, Steps, Tail) :-
     (   nonvar(Body), control(Body, Module, Cut, Steps, Tail) -> true
+    ;   with_atom_apart(Body, Apart) -> steps(Apart, Module, Cut, Steps, Tail)
     ;   Module == [] -> Steps = [step(goal(Body), _)|Tail]
     ;   Steps = [step(goal(Module:Body), _)|Tail]
     ).
@@ -145,6 +162,20 @@ control(Module:Goal, _, Cut, Steps, Tail) :-
     steps_in(Module, Goal, Cut, Steps, Tail).
 control(Left is Right, _, _, [step(goal(Value is Right), _),step(goal(Value == Left), _)|Tail], Tail) :-
     nonvar(Left).
+
+with_atom_apart(Goal0, (Binding, Goal)) :-
+    compound(Goal0),
+    functor(Goal0, Name, Arity),
+    own_meta_predicate(Name, Arity),
+    Goal0 =.. [_|Arguments0],
+    atom_apart(Arguments0, Arguments, Binding),
+    Goal =.. [Name|Arguments].
+
+atom_apart([Closure|As], [Var|As], Var = Closure) :- is_atom_closure(Closure), !.
+atom_apart([A|As0], [A|As], Binding) :- atom_apart(As0, As, Binding).
+
+is_atom_closure(Closure) :- atom(Closure).
+is_atom_closure(Closure) :- nonvar(Closure), Closure = _:Goal, atom(Goal).
 
 steps_in(Module, Goal, Cut, Steps, Tail) :-
     atom(Module),

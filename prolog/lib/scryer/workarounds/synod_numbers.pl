@@ -9,11 +9,13 @@ one misses its clauses. What is computed from a boxed integer is boxed, too, how
 :- use_module(library(iso_ext), [bb_b_put/2, bb_get/2]).
 
 :- dynamic(keyed/3).            % Name, Arity, Kind: the first of its clauses with an atomic key has an integer, or other
-:- dynamic(has_table/0).        % the index tells an integer from another key of the same predicate
-:- dynamic(dialect_evaluates/2). % ?X, +Expression: a hook, by which library(swi) claims `X is Expression`
+:- dynamic(unboxes/0).          % the index tells an integer from another key of the same predicate, or there are rationals
+:- dynamic(builds_expressions/0). % a variable may be bound to an expression that the machine computes wrongly
+:- dynamic(dialect_evaluates/1). % +Goal: a hook, by which library(swi) claims an arithmetic goal
 
+% Half of the limit, so that small steps lead from no boxed integer to one that an index has.
 is_large(Term) :-
-    (   integer(Term) -> abs(Term) >= 0x7fffffffffffff
+    (   integer(Term) -> abs(Term) >= 0x40000000000000
     ;   number(Term), \+ float(Term)
     ).
 
@@ -58,11 +60,11 @@ key_goal([A0|As0], [A|As], Goal) :-
 %
 % To be called for each clause of the program before it is loaded.
 note_key(Head) :-
-    (   \+ has_table, compound(Head), key_of(1, Head, Key), atomic(Key) ->
+    (   \+ unboxes, compound(Head), key_of(1, Head, Key), atomic(Key) ->
         functor(Head, Name, Arity),
         ( integer(Key) -> Kind = integer ; Kind = other ),
         (   keyed(Name, Arity, First) ->
-            ( Kind-First == other-other -> true ; assertz(has_table) )
+            ( Kind-First == other-other -> true ; assertz(unboxes) )
         ;   assertz(keyed(Name, Arity, Kind))
         )
     ;   true
@@ -74,28 +76,210 @@ key_of(N, Head, Key) :-
     ;   Key = Argument
     ).
 
-%%%% Expressions.
-
-% A step by a small number leads from a large integer to none that an index has. +/1 marks what has been expanded.
-may_be_boxed(E) :-
-    (   var(E) -> true
-    ;   ( E = V+N ; E = V-N ), var(V), number(N) -> is_large(N)
-    ;   compound(E),
-        \+ ( E = +(_) ; E = floor(_) ; narrows(E) )
-    ).
-
-% Libraries would only get slower. What library(swi) evaluates itself, it unboxes.
-is_left_to_library(_, _) :-
-    prolog_load_context(source, File),
-    \+ synod_program:checked(File).
-is_left_to_library(X, E) :-
-    dialect_evaluates(X, E).
+%%%% Values. The machine rounds the float 2^55 to -2^55, shifts the sign out of a small integer, and panics at the greatest
+%%%% common divisor of two zeros if one is boxed.
 
 unbox(Value, X) :-
     integer(Value),
     !,
     X is floor(Value).
 unbox(X, X).
+
+%% exact_value(+Expression, ?Value) is semidet.
+%
+% As is/2, for an expression that is known only at run time.
+exact_value(E, X) :-
+    (   number(E) -> Value = E
+    ;   has_fault(E, 1000), synod_terms:is_acyclic(E) ->
+        E =.. [Name|Es],
+        exact_values(Es, Values),
+        Function =.. [Name|Values],
+        exact(Function, Value)
+    ;   Value is E
+    ),
+    unbox(Value, X).
+
+exact_values([], []).
+exact_values([E|Es], [Value|Values]) :-
+    exact_value(E, Value),
+    exact_values(Es, Values).
+
+% It also holds for what is deeper than Room, which may be cyclic.
+has_fault(E, Room0) :-
+    compound(E),
+    (   is_faulty(E) -> true
+    ;   Room0 == 0 -> true
+    ;   E \= [_|_],
+        Room is Room0-1,
+        (   arg(1, E, A), has_fault(A, Room) -> true
+        ;   arg(2, E, B), has_fault(B, Room)
+        )
+    ).
+
+is_faulty(A >> Bits) :- \+ ( integer(A), A >= 0 ), \+ ( integer(Bits), Bits < 64 ).
+is_faulty(A << Bits) :- \+ ( integer(A), A >= 0 ), \+ ( integer(Bits), Bits > -64 ).
+is_faulty(gcd(_, _)).
+is_faulty(floor(E)) :- may_be_float(E).
+is_faulty(ceiling(E)) :- may_be_float(E).
+is_faulty(round(E)) :- may_be_float(E).
+is_faulty(truncate(E)) :- may_be_float(E).
+
+may_be_float(E) :-
+    (   var(E) -> true
+    ;   number(E) -> float(E)
+    ;   \+ narrows(E)
+    ).
+
+%% exact(+Function, -Value) is det.
+%
+% As is/2, for a function that may be faulty itself.
+exact(A >> B, X) :- !, exact_value(A, N), exact_value(B, Bits), Shifted is N >> Bits, signed(N, Shifted, X).
+exact(A << B, X) :- !, exact_value(A, N), exact_value(B, Bits), Shifted is N << Bits, signed(N, Shifted, X).
+exact(gcd(A, B), X) :- !, exact_value(A, M), exact_value(B, N), X is floor(gcd(M, N)).
+exact(floor(A), X) :- !, roundable(A, N), X is floor(N).
+exact(ceiling(A), X) :- !, roundable(A, N), X is floor(ceiling(N)).
+exact(round(A), X) :- !, roundable(A, N), X is round(N).
+exact(truncate(A), X) :- !, roundable(A, N), X is floor(truncate(N)).
+exact(Function, X) :- X is Function.
+
+signed(N, Shifted, X) :-
+    ( N < 0, Shifted =:= 0 -> X = -1 ; X is floor(Shifted) ).
+
+roundable(E, N) :-
+    (   \+ float(E) -> exact_value(E, A), ( float(A) -> roundable(A, N) ; N = A )
+    ;   abs(E) =:= 36028797018963968.0 -> N is floor(E/2)*2
+    ;   N = E
+    ).
+
+comparison(A < B, <, A, B).
+comparison(A > B, >, A, B).
+comparison(A =< B, =<, A, B).
+comparison(A >= B, >=, A, B).
+comparison(A =:= B, =:=, A, B).
+comparison(A =\= B, =\=, A, B).
+
+% For operands that are known only at run time.
+compared(Name, A0, B0) :-
+    exact_value(A0, A),
+    exact_value(B0, B),
+    in_order(Name, A, B).
+
+in_order(<, A, B) :- A < B.
+in_order(>, A, B) :- A > B.
+in_order(=<, A, B) :- A =< B.
+in_order(>=, A, B) :- A >= B.
+in_order(=:=, A, B) :- A =:= B.
+in_order(=\=, A, B) :- A =\= B.
+
+%%%% What a program needs. To test each operand for an expression would make all arithmetic slower by half.
+
+%% note_expressions(@Term) is det.
+%
+% To be called for each clause and goal of the program before it is expanded. Term must be finite.
+note_expressions(Term) :-
+    \+ \+ notes_in(Term, data).
+
+notes_in(Term, Where) :-
+    (   \+ compound(Term) -> true
+    ;   Term = [_|_] -> ( '$is_partial_string'(Term), synod_terms:is_list(Term) -> true ; notes_in_all(Term, Where) )
+    ;   Term =.. [_|Arguments],
+        (   Term = rdiv(_, _) -> noted(unboxes)
+        ;   Where == data, is_faulty(Term), \+ is_lambda(Term) -> noted(builds_expressions)
+        ;   true
+        ),
+        (   ( Term = (_ is _) ; comparison(Term, _, _, _) ) -> notes_in_all(Arguments, evaluated)
+        ;   notes_in_all(Arguments, Where)
+        )
+    ).
+
+notes_in_all(Terms, Where) :-
+    (   nonvar(Terms), Terms = [Term|Rest] -> notes_in(Term, Where), notes_in_all(Rest, Where)
+    ;   notes_in(Terms, Where)
+    ).
+
+is_lambda(Parameters >> _) :-
+    nonvar(Parameters),
+    ( Parameters = _/List -> nonvar(List) ; List = Parameters ),
+    ( List == [] -> true ; List = [_|_] ).
+
+noted(Fact) :-
+    ( '$module_call'(synod_numbers, Fact) -> true ; '$assertz'(synod_numbers, Fact, true) ).
+
+%%%% Goals. `+(+(_))` marks an expression that has been corrected.
+
+%% corrected(+Goal0, -Goal) is semidet.
+%
+% Fails if the machine gets Goal0 right, or if it is no arithmetic.
+corrected(Goal0, Goal) :-
+    (   Goal0 = (_ is E) -> Operands = E
+    ;   comparison(Goal0, _, E, Other), Operands = E-Other
+    ),
+    \+ ( nonvar(E), E = +(Inner), nonvar(Inner), Inner = +(_) ),
+    (   builds_expressions -> true
+    ;   has_fault(Operands, 1000) -> true
+    ;   Goal0 = (_ is _), ( var(E) ; unboxes, may_be_boxed(E) ; unboxed(E, 8, _, IsChanged), IsChanged == true ) -> true
+    ),
+    synod_terms:is_acyclic(Operands),
+    \+ dialect_evaluates(Goal0),
+    compiled(Goal0, Compiled),
+    (   builds_expressions, nonvar(Operands), synod_terms:variables(Operands, [Var|Vars]) ->
+        are_numbers(Vars, Var, Test),
+        interpreted(Goal0, Interpreted),
+        Goal = ( Test -> Compiled ; Interpreted )
+    ;   Goal = Compiled
+    ).
+
+are_numbers([], Var, number(Var)).
+are_numbers([Next|Vars], Var, (number(Var), Test)) :-
+    are_numbers(Vars, Next, Test).
+
+interpreted(Goal0, synod_numbers:Goal) :-
+    (   Goal0 = (X is E) -> Goal = exact_value(E, X)
+    ;   comparison(Goal0, Name, A, B), Goal = compared(Name, A, B)
+    ).
+
+compiled(Goal0, Goal) :-
+    (   comparison(Goal0, Name, A0, B0) ->
+        all_without_faults([A0,B0], [A,B], Goal, Last),
+        Last =.. [Name, +(+(A)), B]
+    ;   Goal0 = (_ is E0), var(E0) -> interpreted(Goal0, Goal)
+    ;   Goal0 = (X is E0),
+        without_faults(E0, E1, Goal, Last),
+        (   unboxes, nonvar(E1), may_be_boxed(E1) -> Last = (Value is +(+(E1)), synod_numbers:unbox(Value, X))
+        ;   unboxed(E1, 8, E, _), Last = (X is +(+(E)))
+        )
+    ).
+
+% without_faults(+Expression0, -Expression, -Goal, ?Last): before Last, Goal computes the functions that Expression lacks.
+without_faults(E0, E, Goal, Last) :-
+    (   ( \+ compound(E0) ; E0 = [_|_] ) -> E = E0, Goal = Last
+    ;   E0 =.. [Name|Es0],
+        (   is_faulty(E0) ->
+            values(Es0, Values, Goal, (synod_numbers:exact(Function, E), Last)),
+            Function =.. [Name|Values]
+        ;   all_without_faults(Es0, Es, Goal, Last),
+            E =.. [Name|Es]
+        )
+    ).
+
+all_without_faults([], [], Last, Last).
+all_without_faults([E0|Es0], [E|Es], Goal, Last) :-
+    without_faults(E0, E, Goal, Next),
+    all_without_faults(Es0, Es, Next, Last).
+
+values([], [], Last, Last).
+values([E0|Es], [Value|Values], Goal, Last) :-
+    (   compound(E0) -> without_faults(E0, E, Goal, (Value is +(+(E)), Next))
+    ;   Value = E0, Goal = Next
+    ),
+    values(Es, Values, Next, Last).
+
+may_be_boxed(E) :-
+    (   var(E) -> true
+    ;   ( E = V+N ; E = V-N ), var(V), number(N) -> \+ float(N), \+ ( integer(N), abs(N) < 0x10000 )
+    ;   compound(E),
+        \+ ( E = floor(_) ; narrows(E) )
+    ).
 
 % unboxed(+Expression0, +Room, -Expression, -IsChanged): walks down Room levels, since a goal that is called may be cyclic.
 unboxed(E0, Room0, E, IsChanged) :-
@@ -124,79 +308,38 @@ narrows(_ /\ _).
 narrows(xor(_, _)).
 narrows(gcd(_, _)).
 
-%%%% Wrong results. The machine rounds the float 2^55 to -2^55, and shifts the sign out of a small integer.
-
-is_faulty(_ >> Bits) :- \+ ( integer(Bits), Bits < 64 ).
-is_faulty(floor(E)) :- \+ ( nonvar(E), narrows(E) ).
-is_faulty(ceiling(_)).
-is_faulty(round(_)).
-is_faulty(truncate(_)).
-is_faulty(float_integer_part(_)).
-is_faulty(float_fractional_part(_)).
-
-%% exact(+Function, -Value) is det.
-%
-% As is/2, for a function of numbers.
-exact(A >> B, X) :-
-    !,
-    X0 is floor(A >> B),
-    ( X0 =:= 0, A < 0 -> X = -1 ; X = X0 ).
-exact(Function, X) :-
-    arg(1, Function, A),
-    float(A),
-    abs(A) =:= 36028797018963968.0,
-    of_whole(Function, X0),
-    !,
-    X is X0.
-exact(Function, X) :-
-    X is Function.
-
-% For a float that is a whole and even number.
-of_whole(floor(A), floor(A/2)*2).
-of_whole(ceiling(A), floor(A/2)*2).
-of_whole(round(A), floor(A/2)*2).
-of_whole(truncate(A), floor(A/2)*2).
-of_whole(float_integer_part(A), A).
-of_whole(float_fractional_part(_), 0.0).
-
-% without_fault(+Expression0, +Room, -Expression, -Goal): Goal computes the first such function, which Expression lacks.
-without_fault(E0, Room0, E, Goal) :-
-    compound(E0),
-    Room0 > 0,
-    E0 \= [_|_],
-    E0 =.. [Name|Es0],
-    (   is_faulty(E0) ->
-        values(Es0, Values, synod_numbers:exact(Function, E), Goal),
-        Function =.. [Name|Values]
-    ;   Room is Room0-1,
-        one_without_fault(Es0, Room, Es, Goal),
-        E =.. [Name|Es]
+expansion(Goal0, Goal) :-
+    (   prolog_load_context(source, File), \+ synod_program:checked(File) ->
+        '$prolog_lc_module'(Module),
+        Goal0 = (X is E),
+        in_library(Module, X, E, Goal),
+        \+ synod_rules:is_in_dynamic_rule
+    ;   corrected(Goal0, Goal),
+        synod_rules:may_replace
     ).
 
-one_without_fault([E0|Es0], Room, [E|Es], Goal) :-
-    (   without_fault(E0, Room, E, Goal) -> Es = Es0
-    ;   E = E0, one_without_fault(Es0, Room, Es, Goal)
+% Libraries would only get slower by all corrections. That of constraints computes nothing but integers.
+in_library(Module, X, E0, Goal) :-
+    (   \+ compound(E0) -> var(E0), Module == clpz, Goal = synod_numbers:integer_value(E0, X)
+    ;   Module == clpz -> ( narrows(E0) -> true ; may_be_boxed(E0) ), Goal = (X is floor(E0))
+    ;   ( Module == arithmetic ; Module == simplex ), E0 \= +(_), may_be_boxed(E0) ->
+        Goal = (Value is +(E0), synod_numbers:unbox(Value, X))
+    ;   unboxed(E0, 8, E, IsChanged),
+        IsChanged == true,
+        Goal = (X is E)
     ).
 
-values([], [], Last, Last).
-values([E|Es], [Value|Values], Last, (Value is E, Goal)) :-
-    values(Es, Values, Last, Goal).
+integer_value(E, X) :-
+    ( nonvar(E), ( E = (_ >> _) ; E = (_ << _) ) -> exact(E, X) ; X is floor(E) ).
 
-%%%% This comes last: from here on it receives every term and goal that is loaded.
+%%%% This comes last: from here on it receives every term and goal that is loaded. The loader needs a clause for each functor.
 
-user:goal_expansion((X is E0), (Goal, X is E)) :-
-    synod_numbers:without_fault(E0, 8, E, Goal),
-    synod_terms:is_acyclic(E0),
-    \+ synod_numbers:is_left_to_library(X, E0),
-    \+ synod_rules:is_in_dynamic_rule.
-user:goal_expansion((X is E), (Value is +(E), synod_numbers:unbox(Value, X))) :-
-    synod_numbers:has_table,
-    synod_numbers:may_be_boxed(E),
-    \+ synod_numbers:is_left_to_library(X, E),
-    \+ synod_rules:is_in_dynamic_rule.
-user:goal_expansion((X is E0), (X is E)) :-
-    synod_numbers:unboxed(E0, 8, E, IsChanged),
-    IsChanged == true,
-    \+ synod_rules:is_in_dynamic_rule.
+user:goal_expansion((X is E), Goal) :- synod_numbers:expansion((X is E), Goal).
+user:goal_expansion((A < B), Goal) :- synod_numbers:expansion((A < B), Goal).
+user:goal_expansion((A > B), Goal) :- synod_numbers:expansion((A > B), Goal).
+user:goal_expansion((A =< B), Goal) :- synod_numbers:expansion((A =< B), Goal).
+user:goal_expansion((A >= B), Goal) :- synod_numbers:expansion((A >= B), Goal).
+user:goal_expansion((A =:= B), Goal) :- synod_numbers:expansion((A =:= B), Goal).
+user:goal_expansion((A =\= B), Goal) :- synod_numbers:expansion((A =\= B), Goal).
 user:term_expansion(Clause0, Clause) :-
     synod_numbers:without_large_key(Clause0, Clause).

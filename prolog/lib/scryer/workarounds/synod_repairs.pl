@@ -8,11 +8,11 @@ The loader uses its new clauses at once, so what they call stands before them.
 :- module(synod_repairs, []).
 
 :- use_module(library(between), [gen_nat/1]).
-:- use_module(library(charsio), [chars_utf8bytes/2]).
+:- use_module(library(charsio), [char_type/2, chars_utf8bytes/2, read_from_chars/2, read_term_from_chars/3]).
 :- use_module(library(error), [can_be/2, must_be/2]).
 :- use_module(library(gensym), [gensym/2, reset_gensym/1]).
 :- use_module(library(iso_ext), [bb_b_put/2, bb_put/2, call_with_inference_limit/3, copy_term_nat/2]).
-:- use_module(library(lists), [append/3, length/2, member/2]).
+:- use_module(library(lists), [append/3, length/2, member/2, sum_list/2]).
 :- use_module(library(os), [pid/1, setenv/2, unsetenv/1]).
 
 %%%% library(format). It misplaces signs and digits, so numbers reach it as text.
@@ -99,9 +99,32 @@ code(Code, Context) :-
     ;   throw(error(representation_error(character_code), Context))
     ).
 
+% The library reads a character from more bytes than it has, and drops the byte that follows a broken one.
 charsio:chars_utf8bytes(Chars, Bytes) :-
-    ( var(Chars) -> must_be(list, Bytes), bytes(Bytes) ; true ),
-    chars_utf8bytes(Chars, Bytes).
+    (   var(Chars), must_be(list, Bytes), bytes(Bytes), \+ is_utf8(Bytes) -> synod_host:host(decoded(Bytes), Chars)
+    ;   chars_utf8bytes(Chars, Bytes)
+    ).
+
+is_utf8([]).
+is_utf8([Byte|Bytes]) :-
+    (   Byte < 0x80 -> is_utf8(Bytes)
+    ;   Byte >= 0xc2, Byte =< 0xf4,
+        Bytes = [Second|Rest],
+        (   Byte =:= 0xe0 -> Second >= 0xa0
+        ;   Byte =:= 0xed -> Second < 0xa0
+        ;   Byte =:= 0xf0 -> Second >= 0x90
+        ;   Byte =:= 0xf4 -> Second < 0x90
+        ;   true
+        ),
+        ( Byte < 0xe0 -> Left = 0 ; Byte < 0xf0 -> Left = 1 ; Left = 2 ),
+        continues(Second, Left, Rest)
+    ).
+
+continues(Byte, Left, Bytes) :-
+    Byte >> 6 =:= 2,
+    (   Left =:= 0 -> is_utf8(Bytes)
+    ;   Bytes = [Next|Rest], Fewer is Left-1, continues(Next, Fewer, Rest)
+    ).
 
 bytes([]).
 bytes([Byte|Bytes]) :-
@@ -110,9 +133,102 @@ bytes([Byte|Bytes]) :-
     ;   throw(error(type_error(byte, Byte), chars_utf8bytes/2))
     ).
 
+charsio:read_from_chars(Chars, Term) :-
+    read_from_chars(Chars, Found),
+    synod_width:check_text(Chars),
+    Term = Found.
+
+charsio:read_term_from_chars(Chars, Term, Options) :-
+    read_term_from_chars(Chars, Found, Options),
+    synod_width:check_text(Chars),
+    Term = Found.
+
+% The machine gives the upper case for lower/1, too.
+charsio:char_type(Char, Type) :-
+    (   atom(Type) -> char_type(Char, Type)
+    ;   var(Type) -> char_type(Char, Found), right_case(Found, Char, Type)
+    ;   Type = lower(Lower) ->
+        (   var(Char), synod_terms:is_ground(Lower) -> charsio:ccode(Code), char_code(Char, Code)
+        ;   must_be(character, Char)
+        ),
+        lower_case(Char, Lower)
+    ;   char_type(Char, Type)
+    ).
+
+right_case(Found, Char, Type) :-
+    ( Found = lower(_) -> Type = lower(Lower), lower_case(Char, Lower) ; Type = Found ).
+
+%% lower_case(+Char, ?Chars) is semidet.
+lower_case(Char, Chars) :-
+    '$char_code'(Char, Code),
+    (   Code >= 0'A, Code =< 0'Z -> Small is Code+32, char_code(Lower, Small), Chars = [Lower]
+    ;   Code > 127, ( '$char_type'(Char, upper) ; \+ '$char_type'(Char, lower), \+ '$char_type'(Char, upper([Char])) ) ->
+        synod_host:host(lower_case(Char), Chars)
+    ;   Chars = [Char]
+    ).
+
 % There is no terminal, and the machine would give the character 0.
 charsio:get_single_char(Char) :-
     get_char(user_input, Char).
+
+%%%% Sums. See synod_numbers.
+
+lists:sum_list(Numbers, Sum) :-
+    sum_list(Numbers, Boxed),
+    synod_numbers:unbox(Boxed, Sum).
+
+%%%% Atoms that are stored as compounds without arguments, which the index and the predicates for text do not take for atoms.
+%%%% The machine makes them for its errors, and for goals in which it notes the place of their code.
+
+plain_atom(Term, Plain) :-
+    ( atom(Term) -> functor(Term, Plain, _) ; Plain = Term ).
+
+:- non_counted_backtracking(plain_ball/2).
+plain_ball(Ball, Plain) :-
+    (   Ball = error(Formal0, Context), nonvar(Formal0) ->
+        (   Formal0 = permission_error(Action, Type, Culprit0) ->
+            plain_atom(Culprit0, Culprit),
+            Formal = permission_error(Action, Type, Culprit)
+        ;   plain_atom(Formal0, Formal)
+        ),
+        Plain = error(Formal, Context)
+    ;   Plain = Ball
+    ).
+
+builtins:handle_ball(Ball, Catcher, Recovery) :-
+    plain_ball(Ball, Plain),
+    (   Plain = Catcher -> '$pop_ball_stack', call(Recovery)
+    ;   '$pop_from_ball_stack', '$unwind_stack'
+    ).
+
+plain_closures([], []).
+plain_closures([Closure0|Closures0], [Closure|Closures]) :-
+    (   nonvar(Closure0), Closure0 = Module:Goal0 -> plain_atom(Goal0, Goal), Closure = Module:Goal
+    ;   plain_atom(Closure0, Closure)
+    ),
+    plain_closures(Closures0, Closures).
+
+:- non_counted_backtracking(with_closures/6).
+with_closures(Goal0, Kinds, Module, Goal, Parameters, Bindings) :-
+    (   Goal0 = Other:Inner0 ->
+        with_closures(Inner0, Kinds, Other, Inner, Parameters, Bindings),
+        loader:expand_module_name(Inner, 0, Other, Goal)
+    ;   Goal0 =.. [Name|Arguments0],
+        loader:expand_meta_predicate_subgoals(Arguments0, Kinds, Module, Arguments1, Parameters, Bindings),
+        functor(Goal0, _, Arity),
+        ( synod_normal:own_meta_predicate(Name, Arity) -> plain_closures(Arguments1, Arguments) ; Arguments = Arguments1 ),
+        Goal =.. [Name|Arguments]
+    ).
+
+loader:expand_module_names(Goal0, Kinds, Module, Goal, Parameters, Bindings) :-
+    with_closures(Goal0, Kinds, Module, Goal, Parameters, Bindings).
+
+note_meta_predicate(Spec) :-
+    (   compound(Spec), prolog_load_context(source, File), synod_program:checked(File) ->
+        functor(Spec, Name, Arity),
+        assertz(synod_normal:own_meta_predicate(Name, Arity))
+    ;   true
+    ).
 
 %%%% Modules. The machine takes whatever stands before a colon for an atom.
 
@@ -123,7 +239,7 @@ builtins:module_abolish(Indicator, Module) :-
     ),
     Indicator = Name/Arity,
     functor(Head, Name, Arity),
-    (   '$head_is_dynamic'(Module, Head) -> '$abolish_clause'(Module, Name, Arity)
+    (   '$head_is_dynamic'(Module, Head) -> '$abolish_clause'(Module, Name, Arity), synod_dynamic:abolished(Module, Name, Arity)
     ;   '$no_such_predicate'(Module, Head) -> true
     ;   throw(error(permission_error(modify, static_procedure, Indicator), abolish/1))
     ).
@@ -157,15 +273,6 @@ loader:complete_partial_goal(Missing, Closure, Given, Added, Goal) :-
     ( atom(Name) -> true ; throw(error(type_error(callable, Name), _)) ),
     completed(Missing, Given, Added, Arguments),
     Goal =.. [Name|Arguments].
-
-%% has_stream(@Term) is semidet.
-%
-% Term must be finite.
-has_stream(Term) :-
-    (   \+ compound(Term) -> is_stream(Term)
-    ;   Term = [Item|Items] -> ( has_stream(Item) -> true ; has_stream(Items) )
-    ;   Term =.. [_|Arguments], has_stream(Arguments)
-    ).
 
 %%%% Variables on the stack. The machine would keep the address of one in place of a copy. In a term it is on the heap.
 

@@ -53,6 +53,11 @@ impl Facts {
         self.view.replace_notes(notes).map_err(errors::unwritable)
     }
 
+    /// Precedes a commit after which the goal may backtrack into its calls.
+    pub(in crate::engine) fn keep_enumerations(&mut self) {
+        self.enumerations.complete_inner(&self.replica.kb, &mut self.view);
+    }
+
     /// Has the view track the keys of so many handlers.
     pub(in crate::engine) fn expect_handlers(&mut self, count: usize) {
         self.view.track_keys(4 * count);

@@ -48,6 +48,9 @@ pub(super) fn plan(host: &mut Host, request: &R<'_>) -> Result<(), Ball> {
         return Ok(());
     }
     let note = match (entry, request) {
+        (None, _) if !is_of_workflow(key) && workflows::has_fifth_level(host) => {
+            agenda::cancelled_by(&owner, key.clone(), author(host))
+        }
         (None, _) => agenda::cancelled(&owner, key.clone()),
         (Some(entry), R::ScheduleEvent(when, _))
             if is_of_workflow(key) && when.predicate() == Some(("after", 1)) =>
@@ -58,6 +61,11 @@ pub(super) fn plan(host: &mut Host, request: &R<'_>) -> Result<(), Ball> {
         (Some(entry), _) => entry.note(),
     };
     writes::write_facts(host, |facts| facts.note(&note))
+}
+
+/// The instances of one agent share their schedules.
+fn author(host: &Host) -> &str {
+    role::agent(&host.start).split('@').next().unwrap_or_default()
 }
 
 /// Seals the work of an activity, if the run is private.
@@ -89,19 +97,17 @@ fn schedule(host: &mut Host, rule: &Term, event: &Term) -> Result<Entry, Ball> {
         host.note_clock_read();
     }
     let rule = if when.repeats() { rule.clone() } else { Term::atom(ONCE) };
-    // The instances of one agent share their schedules.
-    let author = role::agent(&host.start).split('@').next().unwrap_or_default();
     // A deployment compares these schedules with those that the new on(start) would set.
     let is_of_start = when.repeats()
         && host.run.phase == Phase::Handler
         && host.batch.handled_trigger().is_some_and(Trigger::is_start);
     let cause = if is_of_start { Term::atom(BY_START) } else { cause_of(&cause) };
-    let progress = agenda::schedule_progress(author, cause);
+    let progress = agenda::schedule_progress(author(host), cause);
     Ok(Entry { progress, ..Entry::schedule(event.clone(), due, rule) })
 }
 
 fn activity(host: &mut Host, key: &Term, work: &Term, options: &Term) -> Result<Entry, Ball> {
-    let policy = match (http_in(work), work) {
+    let mut policy = match (http_in(work), work) {
         _ if !options.is_ground() => return Err(unbound()),
         (Some((url, of)), _) => {
             let request = synod_http::Request::read(url, of).map_err(errors::error)?;
@@ -111,6 +117,13 @@ fn activity(host: &mut Host, key: &Term, work: &Term, options: &Term) -> Result<
         (_, Term::Var(_)) => return Err(unbound()),
         _ => return Err(errors::domain("http_request_or_goal", work.clone())),
     };
+    if is_of_workflow(key) {
+        policy.replaces = false;
+    } else if workflows::has_fifth_level(host) && host.run.recorded.is_none() {
+        let used = encoded(&Term::structure("activity", [key.clone().normalized()]))?.to_vec();
+        policy.sibling = host.run.memo.get(&used).len() as u64;
+        host.run.memo.add(used, Term::EMPTY);
+    }
     let (rule, cause) = (policy.term(), workflows::cause_of_activity(host, key)?);
     let progress = Progress { cause, failed: 0, error: String::new() }.term();
     // The first attempt waits for no clock.

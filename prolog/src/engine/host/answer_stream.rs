@@ -21,9 +21,13 @@ pub(super) const MAX_ANSWER_BYTES: usize = MAX_FRAME - 2 * MAX_OUTPUT_BYTES;
 pub(super) struct AnswerStream {
     id: u64,
     pub(super) has_thrown: bool,
+    /// Whether it has thrown in the evaluator, and the machine only runs it again to report that.
+    pub(super) has_thrown_before: bool,
     /// How long it has waited for its caller to want more answers.
     pub(super) paused: std::time::Duration,
     is_running: bool,
+    /// Whether anybody else may have noticed the goal: by an answer, a commit, an effect or a call.
+    has_acted: bool,
     chunk: u32,
     /// Whether answers that follow each other quickly share a frame, since another program takes them.
     gathers: bool,
@@ -35,8 +39,11 @@ pub(super) struct AnswerStream {
     sent: u32,
     /// How many answers the machine is to leave out, since they were sent without it.
     repeated: u64,
-    /// How many more answers the goal may have.
-    left: Option<u64>,
+    /// How many answers the goal has had, and how many it may have.
+    total: u64,
+    most: Option<u64>,
+    /// See [`crate::frame::GoalContext::unpaged`].
+    unpaged: u64,
     /// How the goal has ended, if not by a lack of (further) answers.
     end: Option<End>,
 }
@@ -54,9 +61,35 @@ impl AnswerStream {
         }
     }
 
+    pub(super) fn with_unpaged(self, unpaged: u64) -> Self {
+        Self { unpaged, ..self }
+    }
+
+    /// Returns what follows the answer that was just counted, in a goal that has written: [`End::Running`] if the next answer
+    /// belongs to the same transaction. A chunk ends that only if the caller has asked for it.
+    pub(super) fn end_of_writer(&self, counted: End) -> End {
+        match counted {
+            End::Done => End::Done,
+            // Another agent may want no further answer, and so none of the writes that would lead to it.
+            _ if self.is_call => End::More,
+            _ if self.unpaged == 0 => counted,
+            _ if self.total < self.unpaged => End::Running,
+            _ => End::More,
+        }
+    }
+
     /// Limits the number of answers, unless this is 0.
     pub(super) fn limit(&mut self, answers: u64) {
-        self.left = (answers > 0).then_some(answers);
+        self.most = (answers > 0).then_some(answers);
+    }
+
+    /// Precedes a new answer. If that is one too many, returns false and notes the error with which the goal has to end, so
+    /// that nobody takes the earlier ones for all.
+    pub(super) fn admit(&mut self) -> bool {
+        let Some(most) = self.most.filter(|most| self.total >= *most) else { return true };
+        let ball = errors::too_many_answers(most);
+        self.set_error(ball.to_string(), ball.encode().ok());
+        false
     }
 
     /// Leaves out the first answers of the goal's next run, since so many were sent.
@@ -78,10 +111,7 @@ impl AnswerStream {
             return Err(errors::resource("answer_size"));
         }
         self.sent += 1;
-        if let Some(left) = &mut self.left {
-            *left = left.saturating_sub(1);
-        }
-        let is_open = is_open && self.left != Some(0);
+        self.total += 1;
         let is_full = self.sent >= self.chunk;
         Ok(match (is_open, is_full) {
             (false, _) => End::Done,
@@ -93,10 +123,20 @@ impl AnswerStream {
     /// Precedes a frame that may change something. The node holds it until the caller has used the answers so far, so these
     /// are sent first. The next answer ends its chunk, since the caller may want no other.
     pub(super) fn note_action(&mut self, link: &Link) {
+        self.has_acted = true;
         if self.is_call {
             drop(link.lock());
             self.chunk = 1;
         }
+    }
+
+    /// Notes that answers leave the engine.
+    pub(super) fn note_answers(&mut self) {
+        self.has_acted = true;
+    }
+
+    pub(super) fn has_acted(&self) -> bool {
+        self.has_acted
     }
 
     /// Reports that the running goal has called `halt`. Returns false if none runs.
@@ -247,10 +287,16 @@ mod tests {
     }
 
     #[test]
-    fn the_last_permitted_answer_ends_the_goal() {
+    fn an_answer_beyond_the_limit_is_an_error_also_after_a_change_of_the_solver() {
         let mut stream = AnswerStream::new(1, &GoalKind::Query, 10);
         stream.limit(2);
-        assert_eq!([true; 2].map(|it| count(&mut stream, it)), [End::Running, End::Done]);
+        for _ in 0..2 {
+            assert!(stream.admit());
+            assert_eq!(count(&mut stream, true), End::Running);
+            stream.limit(2);
+        }
+        assert!(!stream.admit());
+        assert!(matches!(stream.take_end(Vec::new()), End::Error { .. }));
     }
 
     #[test]

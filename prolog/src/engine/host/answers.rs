@@ -2,7 +2,7 @@
 
 use super::answer_form::{self, answer_of_terms};
 use super::answer_stream::MAX_ANSWER_BYTES;
-use super::{Host, Reply, member};
+use super::{Host, Reply, fallback, goal_writes, member};
 use crate::engine::exit;
 use crate::frame::{self, Binding, End, FromEngine, Renewal, Role};
 use crate::terms::arguments::{arguments, chars, items};
@@ -74,6 +74,10 @@ pub(super) fn send_answer(
 
 /// Sends an answer that has the form in which it is wanted.
 fn send_in_form(host: &mut Host, is_open: bool, answer: frame::Answer) -> Result<Reply, Ball> {
+    let would_commit = host.group.is_transactional() || host.goals.writes.is_open();
+    if would_commit && host.goals.stream.has_thrown_before {
+        return Err(fallback::contradiction());
+    }
     if host.group.is_transactional() {
         return member::keep_member(host, answer).map(|()| Reply::Term(Term::atom("stop")));
     }
@@ -84,7 +88,16 @@ fn send_in_form(host: &mut Host, is_open: bool, answer: frame::Answer) -> Result
         end_goal(host);
         return Ok(Reply::Term(Term::atom("stop")));
     }
+    if !host.goals.stream.admit() {
+        end_goal(host);
+        return Ok(Reply::Term(Term::atom("stop")));
+    }
     let end = host.goals.stream.count(&answer, is_open)?;
+    if host.goals.writes.is_open() {
+        let end = host.goals.stream.end_of_writer(end);
+        return send_after_commit(host, answer, end);
+    }
+    host.goals.stream.note_answers();
     let (is_open, is_full) = (!matches!(end, End::Done), matches!(end, End::More));
     if host.group.is_shared() {
         host.group.collect(Some(answer), end);
@@ -111,9 +124,36 @@ fn send_in_form(host: &mut Host, is_open: bool, answer: frame::Answer) -> Result
     Ok(if continues { Reply::Done } else { Reply::Term(Term::atom("stop")) })
 }
 
+/// Does the same for a goal that has written. The answer waits for further ones of its transaction, and for the commit.
+fn send_after_commit(host: &mut Host, answer: frame::Answer, end: End) -> Result<Reply, Ball> {
+    host.goals.writes.add_answer(answer, host.run.mark(&host.facts))?;
+    let end = if end == End::Running { Some(end) } else { close_writes(host, end) };
+    host.watchdog.start_timer();
+    let continues = match end {
+        Some(End::Running) => true,
+        Some(End::More) => host.goals.stream.wait_for_more(&mut host.link, &host.watchdog),
+        _ => false,
+    };
+    host.goals.stream.set_running(continues);
+    Ok(if continues { Reply::Done } else { Reply::Term(Term::atom("stop")) })
+}
+
+/// Ends the goal's own transaction, and sends its answers. Returns what follows them, or `None` if the goal runs again.
+fn close_writes(host: &mut Host, end: End) -> Option<End> {
+    let (found, end) = goal_writes::close(host, end)?;
+    let (mut answers, output) = (host.link.take_gathered(), host.output.drain());
+    answers.extend(found);
+    send_frame(host, answers, end.clone(), output);
+    host.goals.stream.note_answers();
+    Some(end)
+}
+
 pub(super) fn end_goal(host: &mut Host) {
     let end = host.goals.stream.take_end(host.problems.take_of_goal());
-    send_answers(host, None, end);
+    match host.goals.writes.is_open() {
+        true => drop(close_writes(host, end)),
+        false => send_answers(host, None, end),
+    }
     host.goals.stream.set_running(false);
 }
 

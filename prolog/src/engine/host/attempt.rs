@@ -2,7 +2,9 @@
 //! the replies that earlier runs got to the same requests.
 
 use super::taking::{MAX_ATTEMPT_CALLS, Taking};
+use crate::activity::Commit;
 use crate::terms::errors::{self, Ball};
+use synod_term::Term;
 
 /// The attempt of an activity, if the running goal is one.
 #[derive(Debug, Default)]
@@ -13,11 +15,14 @@ pub(super) struct Attempt {
     events: u32,
     /// Whether the goal runs as one transaction.
     is_atomic: bool,
+    /// How many HTTP requests with an effect all its runs have sent, and how many of them this run has made.
+    sent: usize,
+    made: usize,
 }
 
 impl Attempt {
-    pub(super) fn new(origin: u64, is_atomic: bool) -> Self {
-        Self { origin: Some(origin), events: 0, is_atomic }
+    pub(super) fn new(origin: u64, commit: Commit) -> Self {
+        Self { origin: Some(origin), is_atomic: commit == Commit::Result, ..Self::default() }
     }
 
     pub(super) fn origin(&self) -> Option<u64> {
@@ -43,8 +48,23 @@ impl Attempt {
         if taking.calls() >= MAX_ATTEMPT_CALLS {
             return Err(errors::resource("calls_of_conflicting_activity"));
         }
-        self.events = 0;
+        (self.events, self.made) = (0, 0);
         taking.rewind(false);
+        Ok(())
+    }
+
+    /// Counts an HTTP request with an effect. Fails for a new one that takes the place of an earlier run's, as when a conflict has
+    /// changed its body: the other system would act on both.
+    pub(super) fn count_request(&mut self, is_new: bool) -> Result<(), Ball> {
+        if is_new && self.made < self.sent {
+            let formal = ["send", "other_request", "activity"].map(Term::atom);
+            let why = "after a conflict, the goal would send another HTTP request than it has sent: \
+                       compute the request before start_activity/3";
+            let formal = Term::structure("permission_error", formal);
+            return Err(Term::structure("error", [formal, Term::atom(why)]));
+        }
+        self.made += 1;
+        self.sent += usize::from(is_new);
         Ok(())
     }
 }

@@ -83,6 +83,7 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
     let is_of_client = host.batch.handled_trigger().is_some_and(is_of_client);
     let failed = failed.or(host.handler.take_failure_of_fork());
     let has_place = !is_of_client
+        && !host.handler.has_failed_in_evaluator()
         && host.run.refusal.is_none()
         && failed.as_deref().is_some_and(|it| {
             ![UNHANDLED_GAP, UNHANDLED_LETTER, UNHANDLED_ERROR, UNHANDLED_WORK].contains(&it)
@@ -91,14 +92,19 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
     let failed = failed.or(later_subjects::settle(host).err().map(|ball| ball.to_string()));
     end_forked_call(host, failed.as_ref());
     let failed = failed.or_else(|| violation(host).map(|ball| ball.to_string()));
-    // A new version of a module may have dropped it.
-    host.handler.note_lost_call(
-        host.files.has_modules()
-            && failed.as_ref().is_some_and(|it| it.starts_with("error(existence_error(procedure,")),
-    );
+    let failed = failed.or_else(|| host.handler.contradiction());
+    let is_letter = failed.as_ref().is_some_and(|why| {
+        makes_letter(&host.start, &host.program, &host.batch, &host.handler, why)
+    });
     let printed = host.output.drain();
     let is_private = host.batch.keys_of_trigger().is_some();
-    let failed = failed.map(if is_private { private::without_values } else { shortened });
+    let failed = failed.map(|why| match is_private {
+        true => private::without_values(why, "the result is encrypted"),
+        false if is_letter && private::may_tell_of_subjects(host, &why) => {
+            private::without_values(why, "they may be about a subject")
+        }
+        false => shortened(why),
+    });
     let fits = (printed.is_empty()
         || host.run.add_effect(Effect::Output { bytes: printed }).is_ok())
         && failed.as_ref().is_none_or(|text| host.run.reserve(text.len()));
@@ -106,11 +112,8 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
     let failed = if fits { failed } else { Some(errors::resource("output").to_string()) };
     let may_lack = host.handler_files.may_lack(&host.start, failed.is_some());
     let lacks_descriptors = may_lack && host.handler_files.has_run();
-    let has_passed_limit = host.handler.has_passed_limit()
-        || !fits
-        || (may_lack && failed.is_some())
-        || (failed.is_some()
-            && makes_letter(&host.start, &host.program, &host.batch, &host.handler));
+    let has_passed_limit =
+        host.handler.has_passed_limit() || !fits || (may_lack && failed.is_some());
     // The next list of a replay would lack the writes of this one.
     let has_passed_limit = has_passed_limit && !(is_of_client && host.batch.is_fixed());
     let (note, lacks_room) = NoteWriter::of(host).draft_note(host.handler.mark(), failed.is_some());
@@ -138,7 +141,7 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
             &mut host.batch,
             host.handler.mark(),
             text,
-            has_passed_limit && !is_of_client,
+            is_letter || has_passed_limit && !is_of_client,
             place,
         );
     }
@@ -149,7 +152,9 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
     if host.batch.outdates_rest(&host.run, host.handler.mark()) {
         return Ok(host.batch.end_batch());
     }
-    if turn == Turn::Alone || host.batch.is_overdue() {
+    // The node counts the letters of such a program, to pause it in time.
+    let may_pause = is_letter && host.program.letters() && !host.batch.is_fixed();
+    if turn == Turn::Alone || may_pause || host.batch.is_overdue() {
         return Ok(host.batch.cut_list());
     }
     start_handler(host);
@@ -172,14 +177,33 @@ fn count_handler(host: &mut Host, has_failed: bool, is_skipped: bool) {
     host.batch.end_handler(since);
 }
 
-/// Whether an error makes a letter of the running handler's trigger. Such a trigger is committed by itself, as one that
-/// passes a limit. The failover of another agent must not cost an event, whatever the program wants for its own errors.
-fn makes_letter(start: &Start, program: &Program, batch: &Batch, handler: &Handler) -> bool {
-    let trigger = batch.handled_trigger();
+/// Whether the running handler's trigger becomes a letter, since the handler has not succeeded for this reason. A failure is a
+/// decision of the program, unless it follows from the failover of another agent. So is a broken invariant that a sender is told of.
+fn makes_letter(
+    start: &Start,
+    program: &Program,
+    batch: &Batch,
+    handler: &Handler,
+    why: &str,
+) -> bool {
+    let Some(trigger) = batch.handled_trigger() else { return false };
+    if !trigger.is_work() {
+        return trigger.can_be_letter() && !handler.has_failed() && !handler.is_skipped();
+    }
     // A workflow that has lost a trigger would wait for ever.
-    let is_step = trigger.and_then(|it| workflows::is_own_workflow(start, it)) == Some(true);
-    (program.letters() || handler.has_lost_call() || is_step)
-        && trigger.is_some_and(Trigger::makes_letter)
+    let is_step = workflows::is_own_workflow(start, trigger) == Some(true);
+    let is_refusal = trigger.is_awaited() && why.starts_with("error(invariant_violated(");
+    let is_decision = handler.has_failed() || is_refusal;
+    !is_decision || program.letters() || handler.has_lost_call() || is_step
+}
+
+/// Undoes what a clause of `on/1` has done before it failed, so that the next one begins as the first. Replies whether there
+/// was anything.
+pub(super) fn clause_failed(run: &mut RunState, facts: &mut Facts, handler: &Handler) -> Reply {
+    // A test runs each handler in a transaction.
+    let mark = if run.recorded.is_some() { run.innermost() } else { handler.mark() };
+    let mark = mark.filter(|it| run.has_acted_since(facts, *it));
+    mark.inspect(|it| run.roll_back(facts, *it)).is_some().into()
 }
 
 /// Rolls back the handler that has just ended, except its output, and notes that it has failed.
@@ -204,8 +228,6 @@ fn add_failure(
 pub(super) fn handler_skipped(host: &mut Host) -> Result<Reply, Ball> {
     let at = host.batch.ended();
     let failed = host.batch.why_unhandled();
-    // As a handler that passes a limit, it becomes a letter whatever the program wants for its own errors.
-    host.handler.note_limit(failed == Some(UNHANDLED_WORK));
     host.handler.note_skipped();
     let reply = handler_ended(host, failed.map(str::to_owned));
     // A rollback may leave much work without a clause. Its letters must not make the agent pause.

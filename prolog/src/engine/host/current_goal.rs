@@ -8,6 +8,7 @@ use super::answer_form::AnswerForm;
 use super::answer_stream::AnswerStream;
 use super::asker::Asker;
 use super::attempt::Attempt;
+use super::goal_writes::GoalWrites;
 use super::notes::GoalNote;
 use super::passes::Passes;
 use super::program::Program;
@@ -33,6 +34,7 @@ pub(super) struct Goals {
     pub(super) note: GoalNote,
     pub(super) descriptors: Descriptors,
     pub(super) passes: Passes,
+    pub(super) writes: GoalWrites,
     is_transaction: bool,
     /// Whether it is a transaction that combines goals, so that it may commit although one of them has failed.
     combines: bool,
@@ -49,7 +51,7 @@ impl Goals {
     /// Begins a goal. Only what earlier ones have done to the descriptors stays.
     pub(super) fn begin(&mut self, id: u64, kind: &GoalKind, chunk: u32, context: GoalContext) {
         *self = Self {
-            stream: AnswerStream::new(id, kind, chunk),
+            stream: AnswerStream::new(id, kind, chunk).with_unpaged(context.unpaged),
             // An export that writes may be run again to locate its error.
             is_transaction: matches!(kind, GoalKind::Transact | GoalKind::Locate { .. }),
             secrets: self.secrets.next(&context.secrets),

@@ -234,7 +234,13 @@ pub(super) fn carry_out(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> 
 
         R::Next => return batch::next_events(host),
         R::Done => return batch::handler_ended(host, None),
-        R::Failed => return batch::handler_ended(host, Some("failed".into())),
+        R::Failed => {
+            host.handler.note_failure();
+            return batch::handler_ended(host, Some("failed".into()));
+        }
+        R::ClauseFailed => {
+            return Ok(batch::clause_failed(&mut host.run, &mut host.facts, &host.handler));
+        }
         R::Threw(text) => return batch::handler_ended(host, Some(chars(text))),
         R::Skipped => return batch::handler_skipped(host),
         R::LacksFiles => return Ok(descriptors::are_used_up().into()),
@@ -356,6 +362,7 @@ pub(super) fn carry_out(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> 
             host.goals.secrets = host.goals.secrets.next(&[]);
             host.goals.asker.set_tested_caller(who);
         }
+        R::TestKeyed(term) => host.partitions.set_tested(term),
         R::TestViolation => return reply(host.run.test_violation.take().unwrap_or(Term::EMPTY)),
         R::TestCheck => invariants::check_test_writes(host)?,
         R::TestUnrefused => host.run.check_unrefused()?,
@@ -387,6 +394,11 @@ pub(super) fn carry_out(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> 
 }
 
 fn emit(host: &mut Host, event: &Term) -> Result<(), Ball> {
+    // A handler would match a variable with anything. The goal of a workflow has some for its results.
+    if !is_of_workflow(event) && !event.is_data() {
+        let unbound = errors::error(Term::atom("instantiation_error"));
+        return Err(super::program::in_context(unbound, "broadcast", 1));
+    }
     if let Some(recorded) = &mut host.run.recorded {
         host.run.test_agenda.broadcast(event);
         if !is_of_workflow(event) {

@@ -53,7 +53,10 @@ impl Host {
                     // The machine adds hints to errors.
                     let plain = ball.filter(|it| it.predicate() != Some(("error", 2)));
                     match (ball, plain.and_then(|it| self.notation.write(it))) {
-                        (Some(_), None) => break Fallback::Error,
+                        (Some(_), None) => {
+                            self.goals.stream.has_thrown_before = true;
+                            break Fallback::Error;
+                        }
                         (Some(_), Some(text)) => {
                             self.goals.stream.threw(&self.goals.secrets, text, ball)
                         }
@@ -254,6 +257,10 @@ impl World for Host {
         admit(&mut self.goals.passes, &self.run, request.class())?;
         self.request(request)?;
         Ok(())
+    }
+
+    fn has_handler_acted(&self) -> bool {
+        self.handler.mark().is_some_and(|it| self.run.has_acted_since(&self.facts, it))
     }
 
     fn may_go_on(&mut self) -> bool {

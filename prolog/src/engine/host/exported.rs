@@ -82,7 +82,6 @@ impl DeclaredExports {
             writes: items(limits).contains(&Term::atom("writes")),
             signature: signature.as_ref().and_then(|_| head.encode().ok()),
             result,
-            answers: items(limits).iter().find_map(most_answers).unwrap_or(0),
         });
         access.signatures.extend(signature.map(Arc::new));
         access.add(name, arity, to, limits);
@@ -119,12 +118,5 @@ impl DeclaredExports {
             export.about = comment_of(text, name);
         }
         exports
-    }
-}
-
-fn most_answers(limit: &Term) -> Option<u64> {
-    match (limit.predicate()?, limit.parts().next()?) {
-        (("answers", 1), Term::Integer(most)) => u64::try_from(*most).ok(),
-        _ => None,
     }
 }

@@ -4,6 +4,7 @@
 
 use crate::engine::link::Link;
 use crate::frame::FromEngine;
+use crate::terms::errors::{self, Ball};
 
 #[derive(Debug)]
 pub(super) enum Fallback {
@@ -36,6 +37,14 @@ impl Fallback {
             Self::Output => "output between answers",
         }
     }
+}
+
+/// The error of a handler or a transaction that has failed or thrown in the evaluator, and then succeeds in the machine.
+pub(super) fn contradiction() -> Ball {
+    errors::system(
+        "this has failed in the evaluator, and succeeded when Scryer ran it again to find the line. Nothing was committed. \
+         That is a fault of Synod: please report it",
+    )
 }
 
 /// The reason for the handlers and goals that the machine gets next, if there is one.

@@ -90,8 +90,8 @@ impl Host {
             return Ok(None);
         }
         let goal = match attempt_in(&goal).filter(|_| self.goals.asker.caller().is_none()) {
-            Some((work, origin, is_atomic)) => {
-                self.goals.attempt = Attempt::new(origin, is_atomic);
+            Some((work, origin, commit)) => {
+                self.goals.attempt = Attempt::new(origin, commit);
                 work.clone()
             }
             None => goal,

@@ -3,6 +3,7 @@
 //! begins each run with a mark, to which the handler can be undone.
 
 use super::callers::Callers;
+use super::fallback::contradiction;
 use super::lists::Batch;
 use super::program::Program;
 use crate::engine::facts::Facts;
@@ -21,8 +22,14 @@ pub(super) struct Handler {
     has_passed_limit: bool,
     /// Whether a call of the running handler has not reached its agent or predicate, or got no answer.
     has_lost_call: bool,
+    /// Whether its clauses have failed, and not thrown.
+    has_failed: bool,
     /// Whether `on/1` has no clause for its trigger.
     is_skipped: bool,
+    /// Whether it has failed in the evaluator, and the machine only runs it again to report that.
+    has_failed_before: bool,
+    /// Whether it has failed there, and does not run again.
+    has_failed_in_evaluator: bool,
     pub(super) callers: Callers,
     /// How many events of the running handler have got an origin.
     traced: u32,
@@ -37,7 +44,10 @@ impl Handler {
         self.mark = Some(mark);
         self.has_passed_limit = false;
         self.has_lost_call = false;
+        self.has_failed = false;
         self.is_skipped = false;
+        self.has_failed_before = false;
+        self.has_failed_in_evaluator = false;
         self.traced = 0;
         self.callers.begin_handler();
     }
@@ -83,8 +93,29 @@ impl Handler {
         self.callers.call(is_in_machine.then_some(trigger), batch.is_first())
     }
 
-    pub(super) fn note_limit(&mut self, is_passed: bool) {
-        self.has_passed_limit |= is_passed;
+    pub(super) fn note_failure(&mut self) {
+        self.has_failed = true;
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
+    pub(super) fn note_failure_in_evaluator(&mut self) {
+        self.has_failed_in_evaluator = true;
+    }
+
+    pub(super) fn has_failed_in_evaluator(&self) -> bool {
+        self.has_failed_in_evaluator
+    }
+
+    pub(super) fn note_earlier_failure(&mut self) {
+        self.has_failed_before = true;
+    }
+
+    /// Returns the error of a run that has succeeded though it was only to report a failure.
+    pub(super) fn contradiction(&self) -> Option<String> {
+        (self.has_failed_before && !self.is_skipped).then(|| contradiction().to_string())
     }
 
     pub(super) fn note_skipped(&mut self) {

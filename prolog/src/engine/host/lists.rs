@@ -44,7 +44,7 @@ pub(super) const UNHANDLED_ERROR: &str =
     "the activity has failed, and no clause of on/1 matches its result";
 
 /// The message about a result or a scheduled event whose clause the program has lost meanwhile.
-pub(super) const UNHANDLED_WORK: &str = "no clause of on/1 matches this result or scheduled event, which the previous program \
+pub(super) const UNHANDLED_WORK: &str = "no clause of on/1 matches this event or result, which the previous program \
      would have handled: load a program with such a clause and retry the dead letter, or drop it";
 
 /// The batch that is being handled.

@@ -39,6 +39,11 @@ impl Locating {
         (left >= MIN_COST).then_some(left)
     }
 
+    /// Whether so many handlers have failed lately that the next one gets no search.
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.is_wanted && self.time_left(Instant::now()).is_none()
+    }
+
     pub(super) fn spend(&mut self, began: Instant, taken: Duration) {
         self.rested_at = Some(self.rested_from(began) + taken * REST);
     }

@@ -4,9 +4,10 @@
 use super::problems::Problems;
 use super::program::Program;
 use crate::frame::ProblemKind;
-use crate::frame::{Effect, Problem, Severity, Start};
-use crate::invariant::{KEY_RULE, Source};
+use crate::frame::{Effect, Problem, Severity, Start, Trigger};
+use crate::invariant::{KEY_RULE, KeyRule, Source};
 use crate::terms::errors::Ball;
+use crate::trigger_term;
 use synod_core::agenda::WORKFLOW;
 use synod_core::command::MAX_PARTITIONS;
 use synod_term::Term;
@@ -17,6 +18,10 @@ pub(super) struct Partitions {
     /// The argument of `partitions/1`, and the rule for the keys or what is wrong with it.
     count: Option<Term>,
     key_rule: Option<Result<Vec<u8>, String>>,
+    /// The rule, once it is checked. Tests and replays have one engine, which asks it where a node would run a handler.
+    checked: Option<KeyRule>,
+    /// The event or the result whose handler a test is running.
+    tested: Option<Vec<u8>>,
 }
 
 impl Partitions {
@@ -51,9 +56,9 @@ impl Partitions {
                  events"
                     .to_owned()
             }
-            Some(Ok(rule)) => return (count, rule),
+            Some(Ok(rule)) => return (count, self.accept(rule)),
             Some(Err(_)) if has_only_workflow_keys => {
-                return (count, rule_of_workflows());
+                return (count, self.accept(rule_of_workflows()));
             }
             Some(Err(why)) => {
                 line = line_of(KEY_RULE).or(line);
@@ -73,6 +78,36 @@ impl Partitions {
             text: why,
         });
         Default::default()
+    }
+
+    fn accept(&mut self, rule: Vec<u8>) -> Vec<u8> {
+        self.checked = Some(KeyRule::new(&rule));
+        rule
+    }
+
+    /// Takes `of(Term)` with what the rule is asked about for the handler that a test runs next, and `[]` after it.
+    pub(super) fn set_tested(&mut self, keyed: &Term) {
+        let keyed = self.checked.as_ref().and(keyed.parts().next());
+        self.tested = keyed.and_then(|it| it.encode().ok());
+    }
+
+    /// Whether a node would run the handler of the test in a partition.
+    pub(super) fn has_tested(&self) -> bool {
+        self.has_key(self.tested.as_deref())
+    }
+
+    /// Whether a node would give a trigger to a partition.
+    pub(super) fn has(&self, trigger: Option<&Trigger>) -> bool {
+        match trigger {
+            Some(Trigger::Event { term, .. }) => self.has_key(Some(term)),
+            Some(it @ Trigger::Activity { .. }) => self.has_key(trigger_term(it).as_deref()),
+            _ => false,
+        }
+    }
+
+    fn has_key(&self, keyed: Option<&[u8]>) -> bool {
+        let key = self.checked.as_ref().zip(keyed).map(|(rule, it)| rule.key(it));
+        matches!(key, Some(Ok(Some(_))))
     }
 }
 

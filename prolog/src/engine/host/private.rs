@@ -129,13 +129,40 @@ pub(super) fn open_result(
     Some(ids)
 }
 
-/// Returns why the handler of a private result has failed, without the values. A dead letter keeps that text.
-pub(super) fn without_values(mut text: String) -> String {
-    let mut brackets = text.match_indices('(').map(|it| it.0);
-    let end =
-        brackets.nth(usize::from(text.starts_with("error("))).or_else(|| text.find(['"', '\'']));
+/// Whether the error of the running handler may have the data of a subject, although its trigger names none that would seal it.
+pub(super) fn may_tell_of_subjects(host: &Host, error: &str) -> bool {
+    let declared = &host.facts.replica.subjects;
+    let is_named = || declared.all().any(|(of, _)| error.contains(&format!("{}(", of.name)));
+    if !may_name_subjects(host) && !is_named() {
+        return false;
+    }
+    let trigger = host.batch.handled_trigger().and_then(crate::trigger_term);
+    let mut is_sealed = false;
+    if let Some(Ok(trigger)) = trigger.map(|it| Term::decode_spelled(&it)) {
+        declared.each_subject(&trigger, |_| is_sealed = true);
+    }
+    !is_sealed
+}
+
+/// Returns why a handler has failed, without the values. A dead letter keeps that text.
+pub(super) fn without_values(mut text: String, because: &str) -> String {
+    /// The first argument of these errors is a kind of thing, and no value.
+    const WITH_KIND: [&str; 7] =
+        ["type", "domain", "existence", "permission", "resource", "evaluation", "representation"];
+    let formal = text.strip_prefix("error(").and_then(|it| it.split_once("_error("));
+    let end = match formal.filter(|(name, _)| WITH_KIND.contains(name)) {
+        Some((_, rest)) => {
+            let after_kind =
+                rest.trim_start_matches(|it: char| it.is_ascii_lowercase() || it == '_');
+            Some(text.len() - after_kind.len() + usize::from(after_kind.starts_with([',', ')'])))
+        }
+        None => {
+            let mut brackets = text.match_indices('(').map(|it| it.0);
+            brackets.nth(usize::from(text.starts_with("error("))).or_else(|| text.find(['"', '\'']))
+        }
+    };
     if let Some(end) = end {
-        text.replace_range(end.., " …: the values are left out, since the result is encrypted");
+        text.replace_range(end.., &format!(" …: the values are left out, since {because}"));
     }
     text
 }

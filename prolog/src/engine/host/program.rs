@@ -32,7 +32,7 @@ pub(super) struct Program {
     records: bool,
     /// Whether the log gets the inputs of calls, and what runs take from outside.
     records_all: bool,
-    /// Whether an event becomes a letter if its handler throws or fails.
+    /// Whether an event also becomes a letter if its handler only fails.
     letters: bool,
     /// The most events that the program lets be committed together.
     max_batch: Option<usize>,
@@ -66,7 +66,7 @@ pub(super) struct LoadResults {
 }
 
 impl Program {
-    /// Returns a program without declarations. `letters` if the node wants dead letters of its errors in any case.
+    /// Returns a program without declarations. `letters` if the node also wants dead letters of failed handlers.
     pub(super) fn new(letters: bool) -> Self {
         Self { letters, ..Self::default() }
     }

@@ -90,11 +90,6 @@ impl ProgramFiles {
         [start.program.clone()].into_iter().chain(others).filter_map(with_text).collect()
     }
 
-    /// Whether the program has loaded a module of the space.
-    pub(super) fn has_modules(&self) -> bool {
-        !self.modules.is_empty()
-    }
-
     pub(super) fn take_noted(&mut self) -> Vec<SourceFile> {
         std::mem::take(&mut self.files)
     }

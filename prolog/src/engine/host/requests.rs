@@ -81,7 +81,15 @@ impl Host {
                 items(calls).iter().filter_map(|it| it.parts().nth(1).cloned()).collect()
             });
         }
-        let reply = match self.taking.take_reply(&key) {
+        let earlier = self.taking.take_reply(&key);
+        if let Request::Http(url, options, _) = &request
+            && self.goals.attempt.origin().is_some()
+            && self.taking.keeps()
+            && synod_http::Request::read(url, options).is_ok_and(|it| !it.method().is_safe())
+        {
+            self.goals.attempt.count_request(earlier.is_none())?;
+        }
+        let reply = match earlier {
             Some(reply) => reply,
             None => {
                 self.taking.lack(|| described(&request));

@@ -69,10 +69,20 @@ fn end_round(host: &mut Host) -> bool {
     // The time until the outcome arrives is not the program's.
     host.watchdog.stop_timer();
     if !host.group.holds_results() {
-        // The last answers are sent already.
-        let spent = host.costs.take_frame(&host.facts, &mut host.run, false, false);
+        // The last answers are sent already, unless the writes of the goal have met a conflict.
+        let spent = host.costs.take_frame(
+            &host.facts,
+            &mut host.run,
+            false,
+            host.goals.writes.repeats.is_some(),
+        );
         spent.iter().for_each(|it| host.link.send(it));
-        return true;
+        let Some(is_reserved) = host.goals.writes.repeats.take() else { return true };
+        if host.fork.is_child() {
+            fork::end(Ending::Conflict { is_reserved });
+        }
+        versions::pull_if_behind(&mut host.facts, &mut host.link);
+        return false;
     }
     let (mut results, done, must_commit) = host.group.take_round();
     let is_shared = host.group.is_shared();

@@ -220,7 +220,7 @@ impl Taking {
     }
 
     /// Whether what the run takes now is of use to a later run.
-    fn keeps(&self) -> bool {
+    pub(super) fn keeps(&self) -> bool {
         self.outside.is_empty()
     }
 }

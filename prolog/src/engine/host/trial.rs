@@ -264,6 +264,7 @@ impl Trial {
             }
         }
         self.mark = Some(host.run.mark(&host.facts));
+        host.handler.begin(host.run.mark(&host.facts));
         host.output.drain();
         let handler = |purpose| Term::structure("handler", [purpose]);
         match (&self.purpose, self.root) {
@@ -451,7 +452,7 @@ fn action(request: &R<'_>) -> (StepKind, Term) {
         R::TakeAll(head) | R::TakeChosen(head, _) => write("retractall", vec![&**head]),
         R::TakeRange(head, _, _, bounds, _) => write("retract_range", vec![&**head, &**bounds]),
         R::TakeHandle(handle) => write("retract", handle.parts().take(1).collect()),
-        R::Rollback(_) | R::Keep(_) => write(ROLLBACK, Vec::new()),
+        R::Rollback(_) | R::Keep(_) | R::ClauseFailed => write(ROLLBACK, Vec::new()),
         R::Emit(_) => effect("broadcast"),
         R::Log(..) => effect("agent_log"),
         R::Workflow(inner) => {

@@ -81,6 +81,8 @@ pub(super) fn request(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
         R::IsCurrent => {
             return Ok(has_current_workflows(&host.facts, &host.run, &host.batch).into());
         }
+        R::IsFifth => return Ok(has_fifth_level(host).into()),
+        R::MayCompensate(rest) => return Ok(program.may_compensate(rest).into()),
         R::HasHolder => {
             return Ok((has_current_workflows(&host.facts, &host.run, &host.batch)
                 && host.run.recorded.is_none())
@@ -118,9 +120,6 @@ fn warn(host: &mut Host, how: &str, key: &Term, ending: &Term) -> Result<(), Bal
     let text = match how {
         "parked" => format!(
             "the workflow {key} is parked after {why}: fix the cause, then run `synod workflow resume`"
-        ),
-        "early" => format!(
-            "the signals for {key} have expired, since no such workflow was started: the first was {why}"
         ),
         _ => format!(
             "the workflow {key} has ended with error({why}), which no clause of on/1 matches"
@@ -172,4 +171,11 @@ pub(super) fn is_own_workflow(start: &Start, trigger: &Trigger) -> Option<bool> 
 fn digest(term: &Term) -> Result<i64, Ball> {
     let [a, b, c, d, e, f, ..] = *blake3::hash(&spelling::normal(&encoded(term)?)).as_bytes();
     Ok(i64::from_le_bytes([a, b, c, d, e, f, 0, 0]))
+}
+
+/// Whether no member can run Synod 0.5.0, and the run does not repeat one from that time, whose writes it has to match.
+pub(super) fn has_fifth_level(host: &Host) -> bool {
+    let past = host.batch.handled_trigger().and_then(Trigger::position);
+    (host.facts.level >= Level::FIFTH.0 || host.run.recorded.is_some())
+        && past.is_none_or(|it| !(1..Level::FIFTH.0).contains(&it.committed_level))
 }

@@ -1,6 +1,7 @@
 //! Writes of facts and effects: whether a run may have them, and when they are carried out.
 
-use super::{Host, role, transact, versions};
+use super::partitions::Partitions;
+use super::{Host, goal_writes, role, transact, versions};
 use crate::activity::answer_note;
 use crate::engine::facts::Facts;
 use crate::engine::run::{Phase, Proposed, conflict};
@@ -8,7 +9,7 @@ use crate::frame::{Effect, FromEngine, Role, Run};
 use crate::terms::errors::{self, Ball};
 use synod_term::Term;
 
-/// Writes facts in the running transaction, or in one of its own if none runs.
+/// Writes facts in the running transaction, or begins the goal's own.
 pub(super) fn write_facts<T>(
     host: &mut Host,
     write: impl FnOnce(&mut Facts) -> Result<T, Ball> + Clone,
@@ -23,6 +24,16 @@ pub(super) fn write_facts<T>(
         Phase::Handler | Phase::Transaction => write(&mut host.facts),
         Phase::Loading => Err(errors::permission("modify", "facts", Term::atom("load"))),
         Phase::Engine => Err(errors::permission("modify", "facts", Term::atom("engine"))),
+        Phase::Goal if !host.group.is_read_only() && host.goals.attempt.origin().is_none() => {
+            host.group.check_alone()?;
+            let before = host.run.mark(&host.facts);
+            let result = write(&mut host.facts)?;
+            if !host.facts.is_read_only() {
+                goal_writes::open(host, before);
+            }
+            Ok(result)
+        }
+        // The node refuses the first kind at once. An activity has asked that each write commits by itself.
         Phase::Goal => loop {
             host.group.check_alone()?;
             let result = write.clone()(&mut host.facts)?;
@@ -46,6 +57,12 @@ pub(super) fn write_facts<T>(
 
 pub(super) fn add_effect(host: &mut Host, effect: Effect) -> Result<(), Ball> {
     let is_log = matches!(effect, Effect::Log { .. });
+    let is_as_partition = |it: &Partitions| {
+        it.has_tested() || host.batch.is_fixed() && it.has(host.batch.handled_trigger())
+    };
+    if effect.is_of_agent() && is_as_partition(&host.partitions) {
+        return Err(super::partitions::refusal(&effect));
+    }
     if let Some(recorded) = &mut host.run.recorded {
         recorded.extend(effect.goal());
         host.run.test_agenda.follow(&effect);

@@ -111,7 +111,7 @@ impl Request<'_> {
             Self::Agent | Self::Caller => Class::Identity,
             // In a query, `reply/1` and `refuse/1` only check their argument.
             Self::Nesting | Self::EventTime | Self::Reply(_) | Self::Refuse(_) => Class::Run,
-            Self::Begin(_) | Self::Keep(_) | Self::Rollback(_) => Class::Savepoint,
+            Self::Begin(_) | Self::Keep(_) | Self::Rollback(_) | Self::ClauseFailed => Class::Savepoint,
 
             Self::Add(..) | Self::Take(_) | Self::TakeMore(_) | Self::TakeAll(_) | Self::TakeChosen(..)
             | Self::TakeHandle(_) | Self::TakeRange(..) | Self::Attempted(_)
@@ -161,6 +161,7 @@ impl Request<'_> {
             // Tests.
             | Self::InTestBody | Self::HasRefused | Self::Effects | Self::Explore(_) | Self::TestAgenda(_)
             | Self::Examine(_) | Self::TestCaller | Self::SetTestCaller(_) | Self::BeginTestCall | Self::TestCall(_)
+            | Self::TestKeyed(_)
             | Self::TestReturn(_) | Self::TestViolation | Self::TestCheck | Self::TestUnrefused | Self::TestGiven
             | Self::Evaluated | Self::Copied
             // Explanations.
@@ -177,11 +178,11 @@ impl WorkflowRequest<'_> {
         match self {
             Self::Digest(_) | Self::LongDigest(_) | Self::Fits(_) | Self::Shown(_) => Class::Conversion,
             Self::First(..) | Self::Whole(..) | Self::Values(..) | Self::Count(..) | Self::Runs(_)
-            | Self::MoreRuns(_) => Class::Read,
+            | Self::MoreRuns(_) | Self::OwedBy(..) => Class::Read,
             Self::Module | Self::IsLoaded | Self::IsOwn(..) | Self::Kind(..) | Self::IsLocal(..) | Self::Rules(..)
             | Self::Handlers | Self::IsCurrent | Self::HasHolder | Self::Time | Self::Locates | Self::MayLink(..)
             | Self::NeedsLevel(_) | Self::Recall(..) | Self::RunningKey | Self::Searched
-            | Self::HasChanged(_) => Class::Run,
+            | Self::HasChanged(_) | Self::IsFifth | Self::MayCompensate(_) => Class::Run,
             Self::BeginTrigger | Self::EndTrigger | Self::Spend | Self::Step(..) | Self::Keep(_) | Self::Undo(_)
             | Self::BeginSearch(_) | Self::UndoSearch | Self::EndSearch => Class::Savepoint,
             // Only a rollback takes back what a transaction knows of its mail.

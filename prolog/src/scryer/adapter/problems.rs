@@ -168,7 +168,7 @@ fn about_part(what: &Term) -> Option<(String, Culprit)> {
         ("singleton", _) => Culprit::Variable(chars(part)),
         ("thrown", _) => return explained(&text::read(&chars(part), text::Dialect::Scryer).ok()?),
         ("as_in_swi", [library]) => Culprit::Term(library.to_string()),
-        ("as_in_swi" | "missing_export" | "repeats_names" | "not_evaluable", [name, arity]) => {
+        ("missing_export" | "repeats_names" | "not_evaluable", [name, arity]) => {
             Culprit::of(kind, chars(name), arity_of(arity).ok()?)
         }
         _ => return None,

@@ -2,7 +2,7 @@
 
 use super::Adapter;
 use crate::engine::host::{Host, Reply};
-use crate::engine::request::Request;
+use crate::engine::request::{Callee, Class, Request};
 use crate::frame::Role;
 use crate::invariant::{Dialect, Meaning, Source};
 use crate::scryer::copies::{Copies, most_general};
@@ -10,11 +10,12 @@ use crate::scryer::evaluator::{self, Program};
 use crate::scryer::notation::Notation;
 use crate::scryer::source::char_lists::{char_lists, clause_lists};
 use crate::scryer::source::source_text::converted_file;
-use crate::scryer::{files, libraries};
+use crate::scryer::source::width::{check_width, too_wide};
+use crate::scryer::{files, libraries, problem_text};
 use crate::terms::arguments::{
     arguments, chars, index, indicators, items, number, parts, predicate, take,
 };
-use crate::terms::errors::Ball;
+use crate::terms::errors::{self, Ball};
 use std::mem;
 use std::sync::Arc;
 use synod_core::kb::Indicator;
@@ -23,6 +24,12 @@ use synod_term::Term;
 
 /// The most clauses of a program that are kept here. One with more runs in the machine alone.
 const MAX_CLAUSES: usize = 50_000;
+
+/// Whether a program gets the terms of a request again. The machine has no syntax for a rational, and would read a compound.
+fn is_read_back(request: &Request<'_>) -> bool {
+    matches!(request.class(), Class::Write | Class::Effect | Class::Call(Callee::Agent, _))
+        && !matches!(request, Request::Log(..))
+}
 
 impl Adapter {
     pub(super) fn request(&mut self, request: Term) -> Result<Reply, Ball> {
@@ -58,7 +65,18 @@ impl Adapter {
                 let bytes = bytes.iter().map(|byte| number(byte).map(|byte| byte as u8));
                 files.file_of(&bytes.collect::<Result<Vec<_>, _>>()?)?
             }
-            ("clauses_text", [text]) => files.file_of(&converted_file(&chars(text)))?,
+            ("decoded", [Term::List(bytes)]) => {
+                let bytes = bytes.iter().map(|byte| number(byte).map(|byte| byte as u8));
+                Term::string(
+                    String::from_utf8_lossy(&bytes.collect::<Result<Vec<_>, _>>()?).as_ref(),
+                )
+            }
+            ("lower_case", [character]) => Term::string(chars(character).to_lowercase()),
+            ("clauses_text", [text]) => {
+                let text = converted_file(&chars(text));
+                check_width(&text, usize::MAX)?;
+                files.file_of(&text)?
+            }
             ("exports", [library]) => libraries::exports(library),
             ("imports", [predicates, used]) => libraries::imports(predicates, used),
             ("named_in", [file]) => libraries::named_in(&files.text(&chars(file))),
@@ -85,6 +103,11 @@ impl Adapter {
             ("key_rule", [opaque, foreign, plain]) => {
                 let (host, source) = self.rules([opaque, foreign, plain]);
                 host.declare_key_rule(&source);
+            }
+            ("read_text", [part]) => self.read_text.push_str(&chars(part)),
+            ("check_width", []) => check_width(&mem::take(&mut self.read_text), 1)?,
+            ("imported", [module, from, exports, wanted]) => {
+                self.imports.note(chars(module), from, exports, wanted);
             }
             ("refused", [what]) => self.refused(what),
             ("names", [list]) => self.names = indicators(list),
@@ -114,6 +137,9 @@ impl Adapter {
                 return match Request::parse(name, args)? {
                     // This machine has the host do all its tabling, also in an explanation, where that is no step of the program.
                     Request::Table(request) => self.host.facts.table(request).map(Reply::Term),
+                    request if self.has_rational && is_read_back(&request) => {
+                        Err(errors::representation("rational"))
+                    }
                     request => self.host.request(request),
                 };
             }
@@ -128,6 +154,10 @@ impl Adapter {
     }
 
     fn read_to(&mut self, offset: usize) -> bool {
+        if let Some(at) = too_wide(&self.typed.text, 1) {
+            self.problem_in_goal(at as u64, problem_text::message(&Term::atom("max_arity")));
+            return false;
+        }
         let is_over = self.typed.ends_at(offset);
         if !is_over {
             self.problem_in_goal(offset as u64, "text after the end of the goal".into());
@@ -136,7 +166,7 @@ impl Adapter {
     }
 
     fn loaded(&mut self) -> bool {
-        (self.used_clauses, self.pure) = Default::default();
+        (self.used_clauses, self.imports, self.pure) = Default::default();
         let mut copies = Copies::default();
         // Making copies takes inferences, which would count against the program's limit.
         if self.host.start.limits.inferences == 0 {
@@ -223,10 +253,12 @@ impl Adapter {
         let program = Program {
             files,
             clauses,
+            imports: &self.imports,
             facts: self.host.facts.replica.predicates().map(|it| (&*it.name, it.arity)).collect(),
             opaque: &indicators(opaque),
             tabled: &self.evaluated_tables,
             has_library: has("libraries"),
+            has_swi_library: has("swi_library"),
             has_swi: has("swi"),
             printing: Printing {
                 operators: has("fixed_operators").then(|| self.notation.operators.clone()),

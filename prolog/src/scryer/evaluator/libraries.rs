@@ -1,7 +1,7 @@
-//! The libraries of the evaluator, and which of them a name in a program means. They have the clauses that the machine runs,
+//! The libraries of the evaluator, and how the machine's imports lead to them. They have the clauses that the machine runs,
 //! except for the predicates in `lib/scryer/evaluator`.
 
-use super::modules::{self, Name};
+use super::modules::{self, Imports, Name};
 use super::provided::{COMMON, clauses_of, is_provided, predicate};
 use super::pure::{PureLibraries, PureLibrary};
 use crate::library::{EVALUATED, EVALUATED_SWI, EVALUATED_WORKFLOW};
@@ -35,6 +35,7 @@ pub(in crate::scryer) struct Program<'a> {
     /// The descriptions of its files, and the clauses of each.
     pub(in crate::scryer) files: &'a Term,
     pub(in crate::scryer) clauses: BTreeMap<String, Vec<Term>>,
+    pub(in crate::scryer) imports: &'a Imports,
     pub(in crate::scryer) facts: Vec<(&'a str, u32)>,
     /// The predicates that only the machine has.
     pub(in crate::scryer) opaque: &'a [Name],
@@ -42,25 +43,27 @@ pub(in crate::scryer) struct Program<'a> {
     pub(in crate::scryer) tabled: &'a BTreeSet<Name>,
     /// Whether the names of Scryer's library predicates mean these.
     pub(in crate::scryer) has_library: bool,
+    /// Whether it may call `library(swi)`, and whether it has its dialect.
+    pub(in crate::scryer) has_swi_library: bool,
     pub(in crate::scryer) has_swi: bool,
     pub(in crate::scryer) printing: Printing,
 }
 
 /// Compiles the clauses of a program, none of which means something else in the machine.
 pub(in crate::scryer) fn compile(program: Program<'_>, pure: &PureLibraries) -> Solver {
-    let Program { files, clauses, facts, opaque, tabled, has_library, has_swi, mut printing } =
-        program;
-    let modules = modules::modules(files, clauses);
+    let Program { facts, opaque, tabled, has_library, has_swi_library, has_swi, .. } = program;
+    let mut printing = program.printing;
+    let modules = modules::modules(program.files, program.clauses, program.imports);
     let has_workflows = facts.iter().any(|(name, _)| name.starts_with(WORKFLOW_FACTS));
-    let further = if has_swi { EVALUATED_SWI } else { &[] };
+    let further = if has_swi_library { EVALUATED_SWI } else { &[] };
     let further = further.iter().chain(has_workflows.then_some(EVALUATED_WORKFLOW));
     let further: Vec<_> = further.map(|it| (it.name, clauses_of(it))).collect();
-    let swi_goals = further.iter().filter(|(name, _)| *name == "swi_goals");
+    let swi_goals = further.iter().filter(|(name, _)| has_swi && *name == "swi_goals");
     let swi_goals = swi_goals.flat_map(|(name, goals)| {
         goals.iter().filter_map(predicate).map(|(goal, arity)| (goal, arity as u32, *name))
     });
 
-    let sources = Sources { pure, has_library };
+    let sources = Sources { pure, has_library, has_swi_library };
     let of_libraries: Vec<_> = pure.all().iter().map(|it| sources.of_library(it)).collect();
     let of_modules: Vec<_> = modules.iter().map(|it| sources.of_module(it)).collect();
     let qualified = sources.qualified(&modules);
@@ -76,14 +79,7 @@ pub(in crate::scryer) fn compile(program: Program<'_>, pure: &PureLibraries) -> 
     let declared: BTreeSet<_> = modules.iter().flat_map(|it| &it.facts).map(as_str).collect();
     let linked = modules.iter().zip(&of_modules).enumerate().map(|(n, (module, imports))| {
         let own_facts: BTreeSet<_> = module.facts.iter().map(as_str).collect();
-        // Released programs may read, in their own file, the facts of a module that does not export them.
-        let is_free = |fact: (&str, u32)| {
-            let others = opaque.iter().chain(&module.opaque).chain(module.borrowed.keys());
-            n == 0 && others.chain(imports.iter().map(|it| &it.0)).all(|it| as_str(it) != fact)
-        };
-        let sees = |fact: &&(&str, u32)| {
-            own_facts.contains(*fact) || !declared.contains(*fact) || is_free(**fact)
-        };
+        let sees = |fact: &&(&str, u32)| own_facts.contains(*fact) || !declared.contains(*fact);
         let opaque = opaque.iter().filter(|it| n > 0 || !tabled.contains(*it));
         Module {
             name: &module.name,
@@ -115,29 +111,29 @@ pub(in crate::scryer) fn compile(program: Program<'_>, pure: &PureLibraries) -> 
 struct Sources<'a> {
     pure: &'a PureLibraries,
     has_library: bool,
+    has_swi_library: bool,
 }
 
 impl<'a> Sources<'a> {
     fn of_module(&self, module: &modules::Module) -> Vec<(Name, &'a str)> {
         let mut imports = built_in();
         imports.push(((WORKFLOW.to_owned(), 1), "synod"));
+        // The machine imports these when a goal calls them.
         if self.has_library {
-            imports
-                .extend(automatic().flat_map(|library| self.import(library, exports_of(library))));
+            let automatic = automatic().into_iter();
+            imports.extend(automatic.flat_map(|(library, names)| self.of(library, names)));
         }
-        imports.extend(self.stated_by(module));
+        imports.extend(self.imported_by(module));
         imports
     }
 
-    /// Returns the imports that stand in a module's text.
-    fn stated_by(&self, module: &modules::Module) -> impl Iterator<Item = (Name, &'a str)> {
-        module.libraries.iter().flat_map(|(library, named)| {
-            self.stated(library, named.clone().unwrap_or_else(|| exports_of(library)))
-        })
+    fn imported_by(&self, module: &modules::Module) -> impl Iterator<Item = (Name, &'a str)> {
+        module.libraries.iter().flat_map(|(library, names)| self.of(library, names.clone()))
     }
 
-    fn stated(&self, library: &str, names: Vec<Name>) -> Vec<(Name, &'a str)> {
+    fn of(&self, library: &str, names: Vec<Name>) -> Vec<(Name, &'a str)> {
         match ["synod", "cbor", "swi"].into_iter().find(|own| *own == library) {
+            Some("swi") if !self.has_swi_library => Vec::new(),
             Some(own) => names.into_iter().map(|name| (name, own)).collect(),
             None if self.has_library => self.import(library, names),
             None => Vec::new(),
@@ -150,14 +146,12 @@ impl<'a> Sources<'a> {
         &self,
         modules: &'m [modules::Module],
     ) -> Vec<(&'m str, Vec<(Name, &'a str)>)> {
-        let imported = modules.iter().flat_map(|it| &it.libraries);
-        let loaded = imported.filter(|(_, named)| named.as_ref().is_none_or(|it| !it.is_empty()));
-        let loaded: BTreeSet<_> = loaded.map(|(name, _)| name.as_str()).chain(["lists"]).collect();
+        let loaded = modules.iter().flat_map(|it| it.libraries.keys());
+        let loaded: BTreeSet<_> = loaded.map(String::as_str).chain(["lists"]).collect();
         let of_modules = modules.iter().map(|module| {
-            (module.name.as_str(), built_in().into_iter().chain(self.stated_by(module)).collect())
+            (module.name.as_str(), built_in().into_iter().chain(self.imported_by(module)).collect())
         });
-        let of_libraries =
-            loaded.into_iter().map(|name| (name, self.stated(name, exports_of(name))));
+        let of_libraries = loaded.into_iter().map(|name| (name, self.of(name, exports_of(name))));
         of_modules.chain(of_libraries).collect()
     }
 

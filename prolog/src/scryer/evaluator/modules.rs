@@ -1,16 +1,50 @@
-//! The modules of a program: which files they consist of, and which predicates each has of the others.
+//! The modules of a program: their clauses, and what the machine has imported into each.
 //!
-//! Where the machine's choice depends on the order of loading, as for a predicate that two files define, the name is left to it.
+//! The machine's loader reports each import as it makes it, so nothing here decides what a name means.
 
 use super::grammar::translated;
 use crate::engine::tables::purity::defined_by;
-use crate::scryer::libraries::exports_of;
 use crate::terms::arguments::{arguments, chars, indicators, items};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_term::Term;
 
 /// A name and an arity.
 pub(super) type Name = (String, u32);
+
+/// From where a module has got a name.
+#[derive(Clone, Debug)]
+enum Origin {
+    Library(String),
+    Module(String),
+}
+
+/// The imports of each module.
+#[derive(Default)]
+pub(in crate::scryer) struct Imports(BTreeMap<String, BTreeMap<Name, Origin>>);
+
+impl Imports {
+    /// Notes that a module gets those of the exports that are wanted, from `library(Name)` or `module(Name, File)`.
+    pub(in crate::scryer) fn note(
+        &mut self,
+        module: String,
+        from: &Term,
+        exports: &Term,
+        wanted: &Term,
+    ) {
+        let origin = match arguments(from) {
+            [library] => Origin::Library(chars(library)),
+            [other, _] => Origin::Module(chars(other)),
+            _ => return,
+        };
+        let (exports, wanted) = (listed(exports), listed(wanted));
+        let names = exports.intersection(&wanted).map(|name| (name.clone(), origin.clone()));
+        self.0.entry(module).or_default().extend(names);
+    }
+
+    fn of(&self, module: &str) -> impl Iterator<Item = (&Name, &Origin)> {
+        self.0.get(module).into_iter().flatten()
+    }
+}
 
 /// A module, or all files that declare none.
 #[derive(Default)]
@@ -24,32 +58,28 @@ pub(super) struct Module {
     pub(super) opaque: BTreeSet<Name>,
     /// What it has of other modules, with the position of the one that defines it.
     pub(super) borrowed: BTreeMap<Name, usize>,
-    /// The libraries that it imports in the order of its text, with the predicates if it names them.
-    pub(super) libraries: Vec<(String, Option<Vec<Name>>)>,
+    /// What it has of each library.
+    pub(super) libraries: BTreeMap<String, Vec<Name>>,
     defined: BTreeSet<Name>,
-    /// What other modules may import; everything if it is `None`.
-    exports: Option<Vec<Name>>,
-    /// The modules that it imports, with the predicates if it names them.
-    uses: Vec<(String, Option<Vec<Name>>)>,
 }
 
 /// Returns the modules, that of the program's own file first.
 ///
 /// `files` is the list that `file_description/2` of `synod_clauses` makes, and `clauses` has those of each file.
-pub(super) fn modules(files: &Term, mut clauses: BTreeMap<String, Vec<Term>>) -> Vec<Module> {
+pub(super) fn modules(
+    files: &Term,
+    mut clauses: BTreeMap<String, Vec<Term>>,
+    imports: &Imports,
+) -> Vec<Module> {
     let (mut modules, mut shared) = (Vec::<Module>::new(), BTreeSet::new());
     for (n, file) in items(files).iter().enumerate() {
-        let [path, name, exports, uses, libraries, facts, has_synod] = arguments(file) else {
-            continue;
-        };
+        let [path, name, facts, has_synod] = arguments(file) else { continue };
         let name = chars(name);
         let position = modules.iter().position(|it| it.name == name).unwrap_or_else(|| {
-            modules.push(Module { name, exports: listed(exports), ..Module::default() });
+            modules.push(Module { name, ..Module::default() });
             modules.len() - 1
         });
         let module = &mut modules[position];
-        module.uses.extend(imports(uses));
-        module.libraries.extend(imports(libraries));
         module.facts.extend(indicators(facts));
         module.has_synod |= *has_synod == Term::atom("true");
         let mut defined = BTreeSet::new();
@@ -69,55 +99,64 @@ pub(super) fn modules(files: &Term, mut clauses: BTreeMap<String, Vec<Term>>) ->
         module.opaque.extend(defined.iter().filter(is_unclear).cloned());
         module.defined.extend(defined);
     }
-    for n in 0..modules.len() {
-        borrow(&mut modules, n);
-        modules[n].opaque.extend(shared.iter().cloned());
+    let taken: BTreeSet<_> =
+        modules.iter().flat_map(|it| it.defined.iter().chain(&it.facts)).cloned().collect();
+    let homes: Vec<_> = (0..modules.len()).map(|n| homes(&modules, n, imports)).collect();
+    for (n, homes) in homes.into_iter().enumerate() {
+        let module = &mut modules[n];
+        // The machine may not import such a name from a library by itself.
+        let lacking = taken.iter().filter(|it| !module.has(it) && !homes.contains_key(*it));
+        let lacking: Vec<_> = lacking.cloned().collect();
+        module.opaque.extend(lacking.into_iter().chain(shared.iter().cloned()));
+        for (name, home) in homes {
+            match home {
+                Home::Library(library) => module.libraries.entry(library).or_default().push(name),
+                Home::Clauses(lender) => drop(module.borrowed.insert(name, lender)),
+                Home::Facts => drop(module.facts.insert(name)),
+                Home::Machine => drop(module.opaque.insert(name)),
+            }
+        }
     }
     modules
 }
 
-/// Gives a module what it imports of others.
-fn borrow(modules: &mut [Module], n: usize) {
-    let mut lenders = BTreeMap::<Name, BTreeSet<usize>>::new();
-    for (used, named) in &modules[n].uses {
-        let Some(lender) = modules.iter().position(|it| it.name == *used) else { continue };
-        let exports = modules[lender].exports.iter().flatten();
-        for name in exports.filter(|it| named.as_ref().is_none_or(|named| named.contains(it))) {
-            lenders.entry(name.clone()).or_default().insert(lender);
-        }
-    }
-    // The machine imports nothing from a library by itself that another file offers.
-    let offered = modules.iter().enumerate().filter(|(other, _)| *other != n);
-    let offered = offered.flat_map(|(_, it)| {
-        it.exports.clone().unwrap_or_else(|| it.defined.iter().cloned().collect())
-    });
-    let mut opaque: BTreeSet<_> = offered.filter(|it| !modules[n].defined.contains(it)).collect();
-    for (name, lenders) in lenders {
-        let only = lenders.first().filter(|_| lenders.len() == 1 && !modules[n].has_other(&name));
-        match only.copied() {
-            _ if modules[n].facts.contains(&name) => {}
-            Some(lender) if modules[lender].defined.contains(&name) => {
-                opaque.remove(&name);
-                modules[n].borrowed.insert(name, lender);
+/// Where an imported predicate is defined.
+enum Home {
+    Library(String),
+    /// In the module at this position.
+    Clauses(usize),
+    Facts,
+    Machine,
+}
+
+/// Follows each import of a module to its definition.
+fn homes(modules: &[Module], n: usize, imports: &Imports) -> BTreeMap<Name, Home> {
+    let home = |name: &Name, origin: &Origin| {
+        let mut origin = Some(origin.clone());
+        // A module may export what it imports.
+        for _ in 0..=modules.len() {
+            let lender = match origin {
+                Some(Origin::Library(library)) => return Home::Library(library),
+                Some(Origin::Module(lender)) => lender,
+                None => break,
+            };
+            match modules.iter().position(|it| it.name == lender) {
+                Some(n) if modules[n].facts.contains(name) => return Home::Facts,
+                Some(n) if modules[n].defined.contains(name) => return Home::Clauses(n),
+                Some(_) => origin = imports.0.get(&lender).and_then(|it| it.get(name)).cloned(),
+                None => break,
             }
-            Some(lender) if modules[lender].facts.contains(&name) => {
-                modules[n].facts.insert(name);
-            }
-            _ => drop(opaque.insert(name)),
         }
-    }
-    modules[n].opaque.extend(opaque);
+        Home::Machine
+    };
+    // The check pass imports libraries before it knows the program's predicates, which then replace theirs.
+    let imported = imports.of(&modules[n].name).filter(|(name, _)| !modules[n].has(name));
+    imported.map(|(name, origin)| (name.clone(), home(name, origin))).collect()
 }
 
 impl Module {
-    /// Whether it defines a predicate itself, or imports one of that name from a library.
-    fn has_other(&self, name: &Name) -> bool {
-        let has = |(library, named): &(String, Option<Vec<Name>>)| match named {
-            Some(named) => named.contains(name),
-            // That library gives way to the program's predicates.
-            None => library != "synod" && exports_of(library).contains(name),
-        };
-        self.defined.contains(name) || self.libraries.iter().any(has)
+    fn has(&self, name: &Name) -> bool {
+        self.defined.contains(name) || self.facts.contains(name)
     }
 }
 
@@ -130,21 +169,13 @@ fn is_qualified(clause: &Term) -> bool {
     head.predicate() == Some((":", 2))
 }
 
-/// Reads a list of `From-Predicates`.
-fn imports(list: &Term) -> impl Iterator<Item = (String, Option<Vec<Name>>)> {
-    items(list).iter().filter_map(|import| match arguments(import) {
-        [from, predicates] => Some((chars(from), listed(predicates))),
-        _ => None,
-    })
-}
-
-/// Reads a list of predicates and nonterminals, or `all`.
-fn listed(list: &Term) -> Option<Vec<Name>> {
+/// Reads the predicates and nonterminals of a list.
+fn listed(list: &Term) -> BTreeSet<Name> {
     let name = |item: &Term| match (item.predicate()?.0, arguments(item)) {
         (kind @ ("/" | "//"), [name, Term::Integer(arity)]) => {
             Some((chars(name), u32::try_from(*arity).ok()? + if kind == "//" { 2 } else { 0 }))
         }
         _ => None,
     };
-    (*list != Term::atom("all")).then(|| items(list).iter().filter_map(name).collect())
+    items(list).iter().filter_map(name).collect()
 }

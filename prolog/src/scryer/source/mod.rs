@@ -8,6 +8,7 @@ mod import_lists;
 pub(super) mod includes;
 pub(super) mod source_text;
 pub(super) mod syntax;
+pub(super) mod width;
 
 /// Characters of atoms such as `=..`. A full stop behind one of them ends no clause.
 const SYMBOLS: &str = "+-*/\\^<>=~:.?@#&$";

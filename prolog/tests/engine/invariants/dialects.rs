@@ -13,6 +13,12 @@ use synod_term::text::{self, read_as_written};
 /// The generated goals of a seed.
 const GOALS: usize = 150;
 
+/// Scryer stores no rational, but the term that it is written as.
+const STORED_AS_TERM: &str = "catch(assertz(result(X)), error(representation_error(rational), _), (
+    write_term_to_chars(X, [quoted(true)], Chars), append(Chars, \" .\", Text),
+    read_from_chars(Text, Term), assertz(result(Term))
+))";
+
 /// Returns the goals, and how many of the first ones are from the list.
 fn goals(seed: u64, dialect: Dialect) -> (Vec<String>, usize) {
     let (has_swi, random) = (dialect != Dialect::Scryer, &mut Random::new(seed));
@@ -30,9 +36,10 @@ fn results(goals: &[String], dialect: Dialect, evaluates: bool) -> Vec<Term> {
         (0..).zip(goals).map(|(n, goal)| format!("case({n}, R) :- {goal}.\n")).collect();
     let program = format!(
         ":- use_module(library(synod)).\n{import}\n:- replicated(result/1).\n{cases}
-         on(event(_, _, run(N))) :- catch(findall(R, case(N, R), X), {}), assertz(result(X)).\n",
+         on(event(_, _, run(N))) :- catch(findall(R, case(N, R), X), {}), {}.\n",
         // The errors of SWI-Prolog hold what no fact can.
         either("E, X = threw(E)", "_, X = threw(error)"),
+        either(STORED_AS_TERM, "assertz(result(X))"),
     );
     let mut node = Node::start(&program, Options { evaluates, ..Options::agent() });
     node.state.apply(0, &Command::Raise { level: Level::SECOND, last_id: 0 }.encode());

@@ -38,6 +38,20 @@ pub(super) enum Goal {
     },
 }
 
+impl Goal {
+    pub(super) fn may_compensate(&self) -> bool {
+        let parts = match self {
+            Self::Compensate(_) => return true,
+            Self::And(goals) | Self::Join { goals, .. } => &goals[..],
+            Self::If(goals) => goals,
+            Self::Catch(goals) => goals,
+            Self::Twice(goal) => std::slice::from_ref(goal),
+            _ => &[],
+        };
+        parts.iter().any(|it| it.may_compensate())
+    }
+}
+
 pub(super) const SIGNALS: [&str; 2] = ["a", "b"];
 
 pub(super) struct Generator<'a> {

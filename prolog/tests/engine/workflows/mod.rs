@@ -4,6 +4,7 @@
 //! `SEEDS=N` sets the number of generated programs, and `SEED` the first one. Each has [`RUNS`] workflows.
 
 mod goals;
+mod kept;
 mod model;
 mod steps;
 mod stored;
@@ -12,7 +13,12 @@ use super::node::{Node, Options, encoded, is_swi};
 use super::oracle::Random;
 use super::support::setting;
 use goals::{Generator, SIGNALS, Writer};
-use model::{Mail, Model, Pending, Signal};
+use kept::{
+    a_workflow_parks_at_the_wait_that_closes_a_cycle,
+    another_goal_under_a_key_is_refused_unless_it_follows_a_cancellation,
+    signals_without_a_workflow_do_not_expire_unseen,
+};
+use model::{Model, Pending, Signal};
 use std::collections::{BTreeMap, VecDeque};
 use steps::Outcome;
 use stored::{Stored, at};
@@ -25,6 +31,9 @@ use synod_prolog::frame::{Position, Trigger};
 crate::tests! {
     generated_workflows_do_as_their_model_does
     a_step_below_the_fourth_level_stores_no_discarded_choice
+    another_goal_under_a_key_is_refused_unless_it_follows_a_cancellation
+    signals_without_a_workflow_do_not_expire_unseen
+    a_workflow_parks_at_the_wait_that_closes_a_cycle
 }
 
 const GOALS: usize = 25;
@@ -210,12 +219,13 @@ impl World {
             name: random.pick(&SIGNALS),
             number: 1000 + story.len() as u32,
             may_start: false,
+            is_for_next: false,
         };
         let start = format!("start_workflow({key}, flow({}, {key}))", key % GOALS);
         let send = format!("signal_workflow({key}, s({}, {}))", signal.name, signal.number);
         let command = match (random.below(100), model.status()) {
             (..10, _) => {
-                model.mail.push_back(Mail::Signal(signal));
+                model.signal(signal);
                 return Some(send);
             }
             (10..14, _) => {
@@ -237,7 +247,7 @@ impl World {
             (60..63, Some("parked")) => "skip",
             _ => return None,
         };
-        model.mail.extend(model.is_running().then_some(Mail::Command(command)));
+        model.command(command);
         Some(format!("synod:command_workflow({key}, {command})"))
     }
 

@@ -16,6 +16,8 @@ pub(super) struct Signal {
     pub(super) number: u32,
     /// Whether its transaction has tried to start the workflow, and has found the key used.
     pub(super) may_start: bool,
+    /// Whether it is for a run that has been started after a cancellation.
+    pub(super) is_for_next: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +39,8 @@ enum Phase {
 #[derive(Clone, Debug)]
 struct Branch {
     parent: Option<u32>,
+    /// The serial of the compensation that it is part of.
+    compensation: u32,
     phase: Phase,
     rest: Rest,
     /// What it waits for, or has waited for last. `None` before its first step, and after `compensate/1`.
@@ -78,9 +82,16 @@ pub(super) struct Model {
     pub(super) mail: VecDeque<Mail>,
     kept: Vec<Signal>,
     has_run: bool,
-    compensations: Vec<Rc<Goal>>,
-    /// The serial of the compensation that runs.
-    compensation: u32,
+    /// Whether a stop has been posted, and a start after that.
+    is_stopped: bool,
+    has_next: bool,
+    /// Each with the branch that has registered it.
+    compensations: Vec<(u32, Rc<Goal>)>,
+    /// The parents of all branches so far.
+    parents: BTreeMap<u32, u32>,
+    /// The goals of races that are not undone yet, and how the workflow's own goal has ended meanwhile.
+    losers: Vec<u32>,
+    ending: Option<(Phase, Outcome)>,
     branches: BTreeMap<u32, Branch>,
     parked: VecDeque<u32>,
     serial: u32,
@@ -100,7 +111,11 @@ impl Model {
             kept,
             has_run,
             compensations,
-            compensation: 0,
+            is_stopped: false,
+            has_next: false,
+            parents: BTreeMap::new(),
+            losers: Vec::new(),
+            ending: None,
             branches,
             parked,
             serial: 0,
@@ -135,7 +150,7 @@ impl Model {
                 Goal::Sleep(n) | Goal::Signal { timeout: Some(n), .. } => (*n, false),
                 _ => return None,
             };
-            let cause = if it.phase == Phase::Compensating { self.compensation } else { it.serial };
+            let cause = if it.phase == Phase::Compensating { it.compensation } else { it.serial };
             let (piece, is_stopping) =
                 (is_activity.then_some((cause, number)), it.phase == Phase::Stopping);
             Some(Pending { serial: it.serial, number, piece, is_stopping })
@@ -147,8 +162,32 @@ impl Model {
         self.state.is_some_and(|it| it != "ended")
     }
 
+    pub(super) fn signal(&mut self, signal: Signal) {
+        self.mail.push_back(Mail::Signal(Signal { is_for_next: self.has_next, ..signal }));
+    }
+
+    pub(super) fn command(&mut self, command: &'static str) {
+        if self.is_running() {
+            if matches!(command, "cancel" | "abort" | "drop") {
+                (self.is_stopped, self.has_next) = (true, false);
+            }
+            self.mail.push_back(Mail::Command(command));
+        } else if self.state.is_none() && command == "drop" {
+            self.kept.clear();
+        }
+    }
+
     /// A client's `start_workflow/2`, with a signal in the same transaction or without.
     pub(super) fn start(&mut self, signal: Option<Signal>, is_signal_first: bool) {
+        if !self.is_stopped {
+            return self.start_if_free(signal, is_signal_first);
+        }
+        signal.into_iter().filter(|_| is_signal_first).for_each(|it| self.signal(it));
+        self.has_next = true;
+        signal.into_iter().filter(|_| !is_signal_first).for_each(|it| self.signal(it));
+    }
+
+    fn start_if_free(&mut self, signal: Option<Signal>, is_signal_first: bool) {
         let is_owed = self.signals().any(|it| it.may_start);
         let may_start = self.is_running() || is_owed || is_signal_first && self.state.is_some();
         let signal = signal.map(|it| Mail::Signal(Signal { may_start, ..it }));
@@ -164,8 +203,12 @@ impl Model {
     pub(super) fn wake(&mut self) {
         match self.mail.pop_front() {
             Some(Mail::Start) => {
-                self.kept.retain(|it| it.may_start || !self.has_run);
-                self.kept.iter_mut().take(1).for_each(|it| it.may_start = false);
+                self.kept.retain(|it| it.may_start || it.is_for_next || !self.has_run);
+                if let Some(n) = self.kept.iter().position(|it| it.may_start) {
+                    let first = self.kept.remove(n);
+                    self.kept.insert(0, Signal { may_start: false, ..first });
+                }
+                self.kept.iter_mut().for_each(|it| it.is_for_next = false);
                 self.has_run = true;
                 self.begin(ROOT, None, Phase::Forward, &Rc::clone(&self.goal));
                 self.step(ROOT, DONE);
@@ -175,7 +218,7 @@ impl Model {
                 None => {
                     self.kept.push(signal);
                     if signal.may_start {
-                        self.start(None, false);
+                        self.start_if_free(None, false);
                     }
                 }
             },
@@ -223,16 +266,47 @@ impl Model {
     }
 
     fn obey(&mut self, command: &'static str) {
-        let Some(phase) = self.branches.get(&ROOT).map(|it| it.phase) else { return };
+        let root = self.branches.get(&ROOT).map(|it| it.phase);
+        let Some(phase) = root.or(self.ending.map(|it| it.0)) else { return };
         match (command, phase) {
             ("resume", _) => (0..self.parked.len()).for_each(|_| self.resume_first()),
-            ("drop", _) => self.stop(ROOT, command),
+            ("drop", _) => self.stop_all(command),
             ("skip", Phase::Compensating) if !self.parked.is_empty() => self.stop(ROOT, command),
+            ("skip", _) => {
+                let nearest = |id| self.upwards(id).find(|it| self.losers.contains(it));
+                let is_parked = |id: &u32| self.parked.iter().any(|it| nearest(*it) == Some(*id));
+                let mut all = self.losers.clone();
+                all.retain(|id| self.is_undoing(*id) && is_parked(id));
+                all.into_iter().for_each(|id| self.interrupt(id, command));
+            }
             ("cancel" | "abort", Phase::Forward | Phase::Stopping) => {
                 self.state = Some("cancelling");
-                self.stop(ROOT, command);
+                self.stop_all(command);
             }
             _ => {}
+        }
+    }
+
+    /// Returns a branch, and those above it.
+    fn upwards(&self, id: u32) -> impl Iterator<Item = u32> {
+        std::iter::successors(Some(id), |it| self.parents.get(it).copied())
+    }
+
+    fn is_undoing(&self, id: u32) -> bool {
+        let phase = self.branches.get(&id).map(|it| it.phase);
+        matches!(phase, Some(Phase::Compensating | Phase::GivenUp("skip")))
+    }
+
+    fn stop_all(&mut self, command: &'static str) {
+        match &mut self.ending {
+            Some((phase, _)) if command == "cancel" => *phase = Phase::Stopping,
+            Some((phase, _)) => *phase = Phase::GivenUp(command),
+            None => self.stop(ROOT, command),
+        }
+        for id in self.losers.clone() {
+            if command == "drop" || command == "abort" && !self.is_undoing(id) {
+                self.interrupt(id, command);
+            }
         }
     }
 
@@ -252,8 +326,11 @@ impl Model {
 
     fn begin(&mut self, id: u32, parent: Option<u32>, phase: Phase, goal: &Rc<Goal>) {
         let (rest, serial, join) = (Rest::of(goal), self.next_serial(), Join::default());
+        let compensation = parent.map_or(serial, |it| self.branches[&it].compensation);
+        self.parents.extend(parent.map(|it| (id, it)));
+        let (wait, parked) = (None, None);
         self.branches
-            .insert(id, Branch { parent, phase, rest, wait: None, serial, parked: None, join });
+            .insert(id, Branch { parent, compensation, phase, rest, wait, serial, parked, join });
     }
 
     /// A step that does not reach a wait or the end has written nothing.
@@ -261,24 +338,25 @@ impl Model {
         let (branch, written) = (self.branches.get_mut(&id).unwrap(), self.notes.len());
         let (mut rest, phase) = (branch.rest.clone(), branch.phase);
         let is_stopping = phase == Phase::Stopping;
+        let is_own_goal = id == ROOT || self.losers.contains(&id);
         let ending = match rest.step(outcome, self.is_fixed, &mut self.notes) {
             Ok(ref wait) if let Goal::Compensate(goal) = &**wait => {
                 (branch.rest, branch.wait) = (rest, None);
-                self.compensations.push(Rc::clone(goal));
+                self.compensations.push((id, Rc::clone(goal)));
                 return self.step(id, DONE);
             }
             Ok(wait) if !is_stopping => {
                 (branch.rest, branch.join) = (rest, Join::default());
                 return self.wait(id, wait);
             }
-            Err(DONE) if id != ROOT || !is_stopping => return self.end(id, DONE),
+            Err(DONE) if !is_own_goal || !is_stopping => return self.end(id, DONE),
             Ok(_) | Err(DONE) => Outcome::Failed,
             Err(ending) => ending,
         };
         self.notes.truncate(written);
         if ending == Outcome::Bug
             || ending == Outcome::LostChoice && !is_stopping
-            || (id, phase) == (ROOT, Phase::Compensating)
+            || is_own_goal && phase == Phase::Compensating
         {
             branch.parked = Some((outcome, outcome == ending));
             self.parked.push_back(id);
@@ -291,7 +369,7 @@ impl Model {
     /// The signal of a step that is undone stays untaken.
     fn give_back(&mut self, outcome: Outcome) {
         if let Outcome::Ok(Some(number)) = outcome {
-            self.kept.push(Signal { name: NONE, number, may_start: false });
+            self.kept.push(Signal { name: NONE, number, may_start: false, is_for_next: false });
         }
     }
 
@@ -341,9 +419,24 @@ impl Model {
         }
     }
 
-    /// `cause` is a command, `sibling` or `lost`.
+    /// `cause` is a command, `sibling`, `beaten` or `lost`.
     fn stop(&mut self, id: u32, cause: &'static str) {
+        if self.losers.contains(&id) || !self.branches.contains_key(&id) {
+            return;
+        }
+        if cause != "beaten" {
+            return self.interrupt(id, cause);
+        }
+        self.losers.push(id);
+        self.interrupt(id, "lost");
+        self.tell_parent(id, Phase::GivenUp("lost"), Outcome::Failed);
+    }
+
+    fn interrupt(&mut self, id: u32, cause: &'static str) {
         let Some(branch) = self.branches.get_mut(&id) else { return };
+        let may_compensate = matches!(branch.phase, Phase::Forward | Phase::Stopping)
+            && branch.rest.may_compensate();
+        let cause = if cause == "lost" && may_compensate { "cancel" } else { cause };
         let (is_join, is_activity) = match branch.wait.as_deref() {
             Some(wait) => (matches!(wait, Goal::Join { .. }), matches!(wait, Goal::Activity(_))),
             None => (false, false),
@@ -378,7 +471,38 @@ impl Model {
 
     fn end(&mut self, id: u32, ending: Outcome) {
         let Branch { parent, phase, .. } = self.branches.remove(&id).unwrap();
+        if self.losers.contains(&id) {
+            return self.undo(id, phase);
+        }
         let Some(parent) = parent else { return self.end_root(phase, ending) };
+        let wait = self.branches[&parent].wait.as_deref();
+        if ending != DONE
+            && matches!(wait, Some(Goal::Join { is_race: true, .. }))
+            && (phase == Phase::Forward
+                || phase == Phase::Stopping && self.state == Some("running"))
+        {
+            self.losers.push(id);
+            self.undo(id, phase);
+        }
+        self.tell_parent(id, phase, ending);
+    }
+
+    /// A loser runs its next compensation.
+    fn undo(&mut self, id: u32, phase: Phase) {
+        let owed = self.compensations.iter().rposition(|it| self.upwards(it.0).any(|it| it == id));
+        if let Some(n) = owed.filter(|_| phase != Phase::GivenUp("drop")) {
+            let (_, goal) = self.compensations.remove(n);
+            self.begin(id, None, Phase::Compensating, &goal);
+            return self.step(id, DONE);
+        }
+        self.losers.retain(|it| *it != id);
+        if let Some((phase, ending)) = self.ending.take() {
+            self.end_root(phase, ending);
+        }
+    }
+
+    fn tell_parent(&mut self, id: u32, phase: Phase, ending: Outcome) {
+        let parent = self.parents[&id];
         let Branch { join, wait, phase: own, .. } = self.branches.get_mut(&parent).unwrap();
         let is_race = matches!(wait.as_deref(), Some(Goal::Join { is_race: true, .. }));
         let decides =
@@ -391,13 +515,17 @@ impl Model {
             (0, Phase::GivenUp(_)) => self.end(parent, Outcome::Failed),
             (0, _) => self.step(parent, outcome),
             _ if decides && phase == Phase::Forward => {
-                self.stop_children(parent, if is_race { "lost" } else { "sibling" })
+                self.stop_children(parent, if is_race { "beaten" } else { "sibling" })
             }
             _ => {}
         }
     }
 
     fn end_root(&mut self, phase: Phase, ending: Outcome) {
+        if !self.losers.is_empty() {
+            self.ending = Some((phase, ending));
+            return;
+        }
         self.result = match (phase, ending) {
             (Phase::Compensating | Phase::GivenUp("skip"), _) => self.result,
             (Phase::GivenUp("drop"), _) => "dropped",
@@ -406,16 +534,19 @@ impl Model {
             (Phase::Forward, _) => "failed",
             _ => "cancelled",
         };
-        if let Some(goal) =
+        if let Some((_, goal)) =
             self.compensations.pop().filter(|_| !matches!(self.result, "ok" | "dropped"))
         {
-            (self.state, self.compensation) = (Some("compensating"), self.next_serial());
+            self.state = Some("compensating");
             self.begin(ROOT, None, Phase::Compensating, &goal);
             return self.step(ROOT, DONE);
         }
         (self.state, self.compensations) = (Some("ended"), Vec::new());
-        if self.result != "dropped" && self.kept.iter().any(|it| it.may_start) {
-            self.start(None, false);
+        self.is_stopped = false;
+        if std::mem::take(&mut self.has_next)
+            || self.result != "dropped" && self.kept.iter().any(|it| it.may_start)
+        {
+            self.start_if_free(None, false);
         }
     }
 }

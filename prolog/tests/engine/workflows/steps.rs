@@ -41,6 +41,13 @@ impl Rest {
         Self { frames: vec![Frame::Do(Rc::clone(goal))], has_choice: false }
     }
 
+    pub(super) fn may_compensate(&self) -> bool {
+        self.frames.iter().any(|frame| match frame {
+            Frame::Do(goal) | Frame::Caught { recovery: goal, .. } => goal.may_compensate(),
+            Frame::Then { branches, .. } => branches.iter().any(|it| it.may_compensate()),
+        })
+    }
+
     /// Goes on after a wait. Returns the next wait, or how the goal has ended.
     pub(super) fn step(
         &mut self,

@@ -56,8 +56,9 @@ fn planned(state: &State, keys: Option<&Subjects>, further: &[Declared]) -> Vec<
     let mut numbers = BTreeSet::new();
     for event in known.chain(further.iter().cloned()).filter_map(|it| it.event.encode().ok()) {
         let sealed = keys.and_then(|it| it.seal_event(&event, &mut BTreeSet::new()).ok()?);
-        let number_of = |key: &[u8]| state.agenda().number_of(SCHEDULES, key);
-        numbers.extend(sealed.and_then(|it| number_of(&it)).or_else(|| number_of(&event)));
+        for key in sealed.as_deref().into_iter().chain([&*event]) {
+            numbers.extend(state.agenda().numbers_of(SCHEDULES, key));
+        }
     }
     let read = |number| {
         let stored = state.planned(number)?;
@@ -77,13 +78,19 @@ async fn steps(
 ) -> Result<Vec<Step>, ErrorBody> {
     let (claimed, lacks_keys) = (claimed.map(str::to_owned), space.subjects().lacks_keys());
     let keys = space.subjects().has_keys().then(|| space.subjects().get());
+    let level = space.levels().level();
     let look = space.read_state(move |state| {
         let mut declared = declarations(state);
         if let Some(own) = instead {
             declared.retain(|it| Some(&it.agent) != claimed.as_ref());
             declared.extend(own);
         }
-        difference(&declared, &planned(state, keys.as_deref(), &declared), claimed.as_deref())
+        difference(
+            &declared,
+            &planned(state, keys.as_deref(), &declared),
+            claimed.as_deref(),
+            level,
+        )
     });
     let steps = look.await.ok_or_else(stopping)?;
     // Without the keys, a sealed schedule would look as if it was missing.
@@ -118,7 +125,9 @@ pub async fn settle(space: &Space, claimed: Option<&str>) -> Result<(), ErrorBod
         if steps.is_empty() {
             return Ok(());
         }
-        let ops = steps.iter().flat_map(|it| it.ops(now, attempt >= GENTLE_ATTEMPTS)).collect();
+        let level = space.levels().level();
+        let ops =
+            steps.iter().flat_map(|it| it.ops(now, attempt >= GENTLE_ATTEMPTS, level)).collect();
         match commit_draft(space, &[], Draft { version: 0, reads: Vec::new(), ops }).await {
             // The next round shows whether another claim has come meanwhile.
             Committed::At(index) => drop(space.wait_for_index(index).await),

@@ -3,25 +3,27 @@
 
 use super::writer::Writer;
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use synod_agent_core::agenda::{Activity, fire, note};
 use synod_api::json::text_of;
 use synod_api::report::{self, NO_SOURCES};
 use synod_api::stopping;
 use synod_api::{
-    Code, ErrorBody, Pending, PendingEntry, PendingKind, PendingRequest, error, rfc3339,
+    Code, ErrorBody, MAX_PENDING, Pending, PendingEntry, PendingKind, PendingRequest, error,
+    rfc3339,
 };
 use synod_core::agenda::{self, Entry, ONCE, SCHEDULES};
 use synod_core::apply::State;
+use synod_core::command::Op;
 use synod_core::kb::Pattern;
 use synod_core::subject::{OWN_KEY, SealError, private_keys};
 use synod_prolog::activity::Progress;
 use synod_space::{Reading, Space, Unavailable};
-use synod_term::{Term, shape};
+use synod_term::Term;
 use tokio::sync::Semaphore;
 
-/// How many entries are returned unless the client says, and at most.
+/// How many entries are returned unless the client says.
 const LISTED: u64 = 1000;
-const MAX_LISTED: u64 = 100_000;
 /// How often in a row a cancellation may lose against what is carried out.
 const MAX_CONFLICTS: usize = 20;
 /// The most bytes that are shown of an activity's work.
@@ -118,10 +120,19 @@ pub async fn run_now(
     });
     let entries = look.await.ok_or_else(stopping)?;
     let keys = space.subjects().has_keys().then(|| space.subjects().get());
+    let mut events = BTreeSet::new();
     let ops = entries.iter().flat_map(|entry| {
         let mut ops = fire(&space.id(), vec![entry.clone()], space.time(), keys.as_deref());
-        if Entry::decode(&entry.1).is_some_and(|it| it.rule != Term::atom(ONCE)) {
-            ops.retain(|op| matches!(op, synod_core::command::Op::Emit { .. }));
+        let recurs = Entry::decode(&entry.1).is_some_and(|it| it.rule != Term::atom(ONCE));
+        if let Some(event) = ops.iter().position(|op| recurs && matches!(op, Op::Emit { .. })) {
+            // Several agents may have this schedule.
+            if matches!(&ops[event], Op::Emit { event } if !events.insert(event.clone())) {
+                return Vec::new();
+            }
+            // Only a transaction that takes an entry has the sender `schedule`, so it is taken and put back. The origin is left
+            // to the occurrence that is due then, whose requests are other ones.
+            ops.truncate(event + 1);
+            ops.push(Op::Note { note: entry.1.clone() });
         }
         ops
     });
@@ -135,19 +146,18 @@ pub async fn run_now(
     described(space, entries.into_iter().map(|(_, stored)| stored).collect(), limit, total).await
 }
 
-/// Returns what has the key of an entry now: a retry or another occurrence has another number.
+/// Returns an entry as it is now: a retry or another occurrence has another number.
 fn current(state: &State, stored: &[u8]) -> Option<(i64, Bytes)> {
-    let owner = shape::predicate(shape::argument(stored, 1)?)?.0;
-    let number = state.agenda().number_of(owner, shape::argument(stored, 2)?)?;
+    let number = state.agenda().number_like(stored)?;
     Some((number, state.planned(number)?))
 }
 
 fn limit_of(request: &PendingRequest) -> Result<usize, ErrorBody> {
     match request.limit.unwrap_or(LISTED) {
-        limit @ ..=MAX_LISTED => Ok(limit as usize),
+        limit @ ..=MAX_PENDING => Ok(limit as usize),
         _ => Err(error(
             Code::BadRequest,
-            format!("the limit must be at most {MAX_LISTED}: narrow the list with a pattern"),
+            format!("the limit must be at most {MAX_PENDING}: narrow the list with a pattern"),
         )),
     }
 }

@@ -6,10 +6,12 @@
 //! checked that the client may deploy.
 
 mod compare;
+mod overlaps;
 mod plan;
 mod start_schedules;
 
 use futures_util::future::BoxFuture;
+use plan::Asked;
 use std::time::Duration;
 use synod_agenda::declared;
 use synod_api::hex::hex;
@@ -20,7 +22,7 @@ use synod_context::deployed;
 use synod_core::module_text::{self, is_path};
 use synod_programs::choice::{engine_in, identity};
 use synod_programs::definition::check_name;
-use synod_programs::deployment::{Seen, retire, text_name, update};
+use synod_programs::deployment::{Seen, repeat, retire, text_name, update};
 use synod_programs::versions;
 use synod_space::{NotProposed, Space, proposal_error};
 use synod_supervisor::Agents;
@@ -41,7 +43,7 @@ pub async fn deploy(
     request: DeployRequest,
     author: String,
 ) -> Result<Deployed, ErrorBody> {
-    let DeployRequest { main, mut files, engine, dry_run, compare_ms, .. } = request;
+    let DeployRequest { main, mut files, engine, dry_run, compare_ms, confirm, .. } = request;
     if compare_ms.is_some() && !dry_run {
         let text = "compare_ms needs dry_run: review the comparison in a dry run, then deploy with \
              neither option";
@@ -69,7 +71,7 @@ pub async fn deploy(
     });
     let hash = hex(&identity(&text, engine.or(before.await.flatten())));
     let new = Version { hash, main, author, begun, ..Version::default() };
-    switch(agents, space, name, new, text, (dry_run, compare_ms)).await
+    switch(agents, space, name, new, text, Asked { dry_run, compare_ms, confirm }).await
 }
 
 /// Refuses a version that names a data file which only the current one has: nothing would fail before it is read.
@@ -107,7 +109,7 @@ pub async fn roll_back(
     request: RollbackRequest,
     author: String,
 ) -> Result<Deployed, ErrorBody> {
-    let RollbackRequest { version: to, dry_run, .. } = request;
+    let RollbackRequest { version: to, dry_run, confirm, .. } = request;
     let begun = Some(catch_up(space).await?);
     let all = history(space, name).await?;
     let old = match to {
@@ -141,7 +143,7 @@ pub async fn roll_back(
         swap: false,
         ..old.clone()
     };
-    switch(agents, space, name, new, text, (dry_run, None)).await
+    switch(agents, space, name, new, text, Asked { dry_run, compare_ms: None, confirm }).await
 }
 
 /// Returns the versions of a deployed agent.
@@ -201,9 +203,10 @@ fn switch<'a>(
     name: &'a str,
     new: Version,
     text: String,
-    (dry_run, compare_ms): (bool, Option<u64>),
+    asked: Asked,
 ) -> BoxFuture<'a, Result<Deployed, ErrorBody>> {
     Box::pin(async move {
+        let dry_run = asked.dry_run;
         check_name(name)?;
         if !dry_run {
             space.voters().check_unrestricted().map_err(|why| why.body())?;
@@ -224,7 +227,7 @@ fn switch<'a>(
             return Err(error(Code::Exists, text));
         }
         let (plan, warnings) =
-            plan::make(&agents.context, space, name, &new, &text, dry_run, compare_ms).await?;
+            plan::make(&agents.context, space, name, &new, &text, &asked).await?;
         let reply = |before: Option<u64>, version: u64| {
             let (space, is_new) = (space.name().to_owned(), before != Some(version));
             Deployed { space, version, is_new, warnings, dry_run, plan }
@@ -241,9 +244,8 @@ fn switch<'a>(
         let (before, version) =
             update(space, name, |it| (it.current().map(|it| it.version), it.add(new.clone())))
                 .await?;
-        if let Some(stopped) = agents.context.agent(name).filter(|it| !it.status.is_alive()) {
-            // As one that has failed, it is tried again.
-            stopped.status.set_failed("the agent is restarting with the deployed program");
+        if seen.deployment.versions.iter().any(|it| it.version == version) {
+            repeat(space, name).await?;
         }
         let end = Instant::now() + SWITCH_TIMEOUT;
         while Instant::now() < end && !agents.context.is_stopping() {

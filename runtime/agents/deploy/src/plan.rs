@@ -1,40 +1,43 @@
 //! Loads a version without running it, and finds what the switch to it would mean. A deployment and its dry run share this.
 
 use super::compare::compare;
-use super::start_schedules;
-use std::collections::BTreeSet;
+use super::{overlaps, start_schedules};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use synod_agenda::declared;
 use synod_agenda::declared::leading_claims;
-use synod_agent_core::agenda::in_flight::Head;
 use synod_api::hex::fixed;
 use synod_api::stopping;
-use synod_api::{Code, DeployPlan, ErrorBody, Problem, REBUILD_SUFFIX, Version, error};
+use synod_api::{Code, DeployPlan, ErrorBody, Hazard, Problem, REBUILD_SUFFIX, Version, error};
 use synod_bulk::invariants;
 use synod_context::DEPLOYED_FOLDER;
 use synod_context::agent::webhooks::shared_secret;
 use synod_context::folders::Folders;
 use synod_context::{AgentHandle, Context, deployed};
-use synod_core::apply::State;
 use synod_core::invariant::Definition as Invariant;
 use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
+use synod_core::module_text;
 use synod_engine_client::log::AgentLog;
-use synod_engines::load::beginning::warning_of_twin;
-use synod_engines::load::{fitness, left_behind, load_known};
+use synod_engines::load::{fitness, hazards, left_behind, load_known};
 use synod_engines::migrate;
 use synod_engines::reading;
 use synod_engines::reading::Scope;
 use synod_engines::workflow_fit as fit;
 use synod_offline::scratch::Files;
-use synod_programs::annotations::handlers_of;
 use synod_programs::definition::Definition;
 use synod_programs::deployment::Seen;
 use synod_programs::rebuilder::check_no_other_rebuild;
-use synod_programs::{Loaded, NO_EXPORTS, shapes, warning};
+use synod_programs::{Loaded, notes, shapes, warning};
 use synod_prolog::frame::Role;
 use synod_space::Space;
+
+/// How a deployment was asked for.
+pub(super) struct Asked {
+    pub(super) dry_run: bool,
+    pub(super) compare_ms: Option<u64>,
+    pub(super) confirm: Vec<Hazard>,
+}
 
 /// Returns the plan for a version and all warnings about it. The program is loaded with the permissions that the agent has here.
 ///
@@ -45,12 +48,11 @@ pub(super) async fn make(
     name: &str,
     version: &Version,
     text: &str,
-    dry_run: bool,
-    compare_ms: Option<u64>,
+    asked: &Asked,
 ) -> Result<(DeployPlan, Vec<Problem>), ErrorBody> {
     check_name_is_free(context, space, name)?;
     check_no_other_rebuild(&context.node, space, name).await?;
-    let temporary = dry_run.then(Files::create).transpose().map_err(|e| {
+    let temporary = asked.dry_run.then(Files::create).transpose().map_err(|e| {
         error(Code::Disk, format!("a dry run needs a temporary folder on the node (TMPDIR): {e}"))
     })?;
     let apart = temporary.as_ref().map(|it| Folders::below(it.path()));
@@ -69,7 +71,7 @@ pub(super) async fn make(
     let handle = AgentHandle::idle(context, definition, space.clone(), log);
     handle.side_engines.is_deployed.store(true, Ordering::Relaxed);
     handle.side_engines.modules_folder.get_or_init(|| folder.join("modules").display().to_string());
-    let made = load_and_plan(context, &handle, version, text, dry_run, compare_ms).await;
+    let made = load_and_plan(context, &handle, version, text, asked).await;
     handle.log.close();
     if is_new && made.is_err() {
         drop(tokio::fs::remove_dir_all(&own).await);
@@ -105,16 +107,31 @@ async fn load_and_plan(
     handle: &AgentHandle,
     version: &Version,
     text: &str,
-    dry_run: bool,
-    compare_ms: Option<u64>,
+    asked: &Asked,
 ) -> Result<(DeployPlan, Vec<Problem>), ErrorBody> {
     let (space, name) = (&handle.space, &handle.definition.name);
+    let Asked { dry_run, compare_ms, .. } = *asked;
     let role = Role::Side { agent: name.clone(), lasting: false };
     let hash = fixed(&version.hash).ok_or_else(stopping)?;
     let (engine, mut loaded) =
         load_known(context, handle, role, &[], hash).await.map_err(|e| e.body())?;
     // The node takes a program for a deployed one only once the agent has loaded it.
     loaded.columns.may_remove = true;
+    if dry_run {
+        // In a deployment the holder compares the rules, by the files that its engine has read.
+        loaded.rules = notes::rules_in(|| prolog_texts(text), &loaded.migrations);
+    }
+    let (agent, program) = (name.clone(), loaded.clone());
+    let overlaps = space.read_state(move |state| overlaps::find(state, &agent, &program));
+    let overlaps = overlaps.await.ok_or_else(stopping)?;
+    let mut found = hazards::find(context, handle, &loaded).await?;
+    // Not each claim names the exports.
+    let here = context.agent(name).filter(|it| it.space.is(space) && it.status.is_alive());
+    if loaded.exports.is_empty() && here.is_some_and(|it| !it.status.exports().is_empty()) {
+        found.push((Hazard::Open, hazards::OPENS.to_owned()));
+    }
+    let doubles = overlaps.iter().filter(|it| it.is_double);
+    found.extend(doubles.map(|it| (Hazard::Overlap, it.text.clone())));
     let due = shapes::due(space, &loaded).await;
     let workflows =
         fit::problems(context, handle, engine, &loaded, due.as_deref().unwrap_or_default()).await?;
@@ -131,6 +148,7 @@ async fn load_and_plan(
         reading::check(context, handle, &loaded, Scope::FactsAndEvents)
             .await
             .map_err(|e| e.body())?;
+        hazards::check(&found, &asked.confirm, "")?;
         // In a deployment, the holder checks the rest when it claims the agent.
         if dry_run { rehearse_claim(context, handle, &loaded, due).await } else { Ok(()) }
     };
@@ -143,15 +161,11 @@ async fn load_and_plan(
         Some(period) => Some(compare(context, handle, (hash, &due), period).await?),
         None => None,
     };
-    let (agent, heads) = (name.clone(), Arc::clone(&loaded.handlers));
     let plan = DeployPlan {
         migrations: due.iter().map(describe).collect(),
         schedules: declared::foresee(space, name, &loaded.schedules).await?,
-        start_schedules: start_schedules::differences(context, handle, &loaded, text).await?,
-        overlaps: space
-            .read_state(move |it| overlaps(it, &agent, &heads))
-            .await
-            .unwrap_or_default(),
+        start_schedules: start_schedules::left(context, handle, &loaded, text).await?,
+        overlaps: overlaps.into_iter().map(|it| it.text).collect(),
         needs: fitness::needs(context, handle, &loaded)
             .await
             .iter()
@@ -163,17 +177,18 @@ async fn load_and_plan(
         ..left_behind::find(context, handle, &loaded).await?
     };
     let mut texts = plan.warnings();
-    if loaded.exports.is_empty()
-        && context.agent(name).is_some_and(|it| !it.status.exports().is_empty())
-    {
-        texts.push(NO_EXPORTS.to_owned());
-    }
     if dry_run && loaded.invariants.iter().any(|it| reads_migrated(it, &due)) {
         texts.push("a dry run does not check the invariants about migrated facts".to_owned());
     }
-    let twin = warning_of_twin(space, &handle.definition, &loaded).await;
     let own = texts.into_iter().map(|it| warning(&version.main, it));
-    Ok((plan, loaded.warnings.into_iter().chain(own).chain(twin).collect()))
+    Ok((plan, loaded.warnings.into_iter().chain(own).collect()))
+}
+
+/// Returns the texts of a version's main file and of its other Prolog files.
+fn prolog_texts(text: &str) -> Vec<String> {
+    let (main, others) = module_text::split(text);
+    let others = others.into_iter().filter(|it| it.0.ends_with(".pl")).map(|it| it.1);
+    [main.to_owned()].into_iter().chain(others).collect()
 }
 
 /// Makes the checks of a claim without its writes.
@@ -211,28 +226,4 @@ fn describe(migration: &Migration) -> String {
         to if to.is_empty() => format!("{name} drops the facts of {from}"),
         to => format!("{name} converts the facts of {from} to {to}"),
     }
-}
-
-/// Names the running or deployed agents with clauses for the same events as an agent that runs nowhere yet.
-fn overlaps(state: &State, agent: &str, heads: &[Head]) -> Vec<String> {
-    let mut claims = leading_claims(state);
-    claims.retain(|name, (_, claim)| {
-        claim.holder.is_some() || Seen::of(state, name).deployment.current().is_some()
-    });
-    if claims.contains_key(agent) {
-        return Vec::new();
-    }
-    let describe = |(other, (_, claim)): (&str, _)| {
-        let theirs = handlers_of(claim);
-        let shared =
-            heads.iter().flat_map(|own| theirs.iter().filter_map(move |it| own.shared_events(it)));
-        let shared = Vec::from_iter(shared.collect::<BTreeSet<_>>()).join(", ");
-        (!shared.is_empty()).then(|| {
-            format!(
-                "{agent} is a new agent, and {other} also handles {shared}, so both will handle \
-                 each such event. To replace the program of {other}, deploy with `--agent {other}`"
-            )
-        })
-    };
-    claims.into_iter().filter_map(describe).collect()
 }

@@ -1,10 +1,9 @@
-//! Compares the recurring schedules that a version sets in `on(start)` with those of the space. A deployment does not run that
-//! handler, so a change of these schedules would go unnoticed.
+//! Finds the recurring schedules that an earlier `on(start)` has set and a version does not. They belong to the space, and so
+//! would go on unnoticed.
 
 use std::sync::Arc;
 use std::time::Duration;
-use synod_agenda::declared::leading_claims;
-use synod_agent_core::agenda::declared::{Declared, has_same_times, is_same_event};
+use synod_agent_core::agenda::declared::{Declared, is_same_event};
 use synod_agent_core::agenda::in_flight::Head;
 use synod_api::ErrorBody;
 use synod_context::{AgentHandle, AgentParts, Context};
@@ -22,81 +21,51 @@ use tokio::time::timeout;
 
 /// How long `on(engine)` and `on(start)` may take in the trial.
 const TRIAL_TIMEOUT: Duration = Duration::from_secs(10);
-/// The most differences that are named.
+/// The most schedules that are named.
 const MAX_NAMED: usize = 20;
 
-const UNKNOWN: &str = "a deployment does not run on(start), and the schedules that it would set could not be compared \
-     with those of the space: declare recurring work with `:- schedule(When, Event).`";
+const UNKNOWN: &str = "the schedules that an earlier on(start) has set stay, whether or not this version sets them: see \
+     `synod pending`, and declare recurring work with `:- schedule(When, Event).`";
 
-/// Returns a sentence for each difference. `text` is that of all the version's files.
-pub(super) async fn differences(
+/// Returns a sentence for each. `text` is that of all the version's files.
+pub(super) async fn left(
     context: &Arc<Context>,
     handle: &AgentHandle,
     loaded: &Loaded,
     text: &str,
 ) -> Result<Vec<String>, ErrorBody> {
     let (space, name) = (&handle.space, &handle.definition.name);
-    let agent = name.clone();
-    let look = space.read_state(move |state| {
-        leading_claims(state).get(&*agent).map(|(_, claim)| claim.holder.is_some())
-    });
-    // A new agent runs on(start), and has no schedules yet.
-    let Some(is_held) = look.await.flatten() else { return Ok(Vec::new()) };
-    let may_schedule = loaded.handlers.iter().any(Head::is_start)
-        && (text.contains("schedule_event") || !loaded.modules.is_empty());
-    let trial =
-        if may_schedule { try_start(context, handle, loaded).await } else { Some(Vec::new()) };
-    let is_known = trial.is_some();
-    let mut missing = trial.unwrap_or_default();
     let declared: Vec<_> =
         loaded.schedules.iter().filter_map(|it| Declared::read(name, it)).collect();
-    let (mut in_force, mut left) = (Vec::new(), Vec::new());
+    let mut left = Vec::new();
     let entries = each_entry(space, |stored| {
         let is_once = shape::argument(stored, 4).and_then(shape::predicate) == Some((ONCE, 0));
-        let opened = (owner_in(stored) == Some(SCHEDULES) && !is_once)
-            .then(|| space.subjects().open_term(stored).of(stored));
-        let Some(old) = opened.flatten().and_then(|it| Entry::decode(&it)) else { return };
-        match missing.iter().find(|new| is_same_event(&new.key, &old.key)) {
-            Some(new) if has_same_times(&new.rule, &old.rule) => in_force.push(old.key),
-            None if author_by(stored, BY_START) == Some(name) => left.push(old),
-            _ => {}
-        }
+        let is_of_start =
+            owner_in(stored) == Some(SCHEDULES) && author_by(stored, BY_START) == Some(name);
+        let opened =
+            (is_of_start && !is_once).then(|| space.subjects().open_term(stored).of(stored));
+        left.extend(opened.flatten().and_then(|it| Entry::decode(&it)));
     });
     entries.await?;
     left.retain(|old| !declared.iter().any(|it| it.is_of(&old.key)));
-    if !is_known {
-        let may_recur =
-            ["cron(", "every("].iter().any(|it| text.contains(&format!("schedule_event({it}")));
-        return Ok(Vec::from_iter(
-            (is_held && (may_recur || !left.is_empty())).then(|| UNKNOWN.to_owned()),
-        ));
+    let may_schedule = loaded.handlers.iter().any(Head::is_start)
+        && (text.contains("schedule_event") || !loaded.modules.is_empty());
+    if may_schedule && !left.is_empty() {
+        let Some(set) = try_start(context, handle, loaded).await else {
+            return Ok(vec![UNKNOWN.to_owned()]);
+        };
+        left.retain(|old| !set.iter().any(|new| is_same_event(&new.key, &old.key)));
     }
-    // An agent without a holder runs on(start) when it gets one.
-    missing.retain(|new| {
-        is_held
-            && !in_force.iter().any(|it| is_same_event(it, &new.key))
-            && !declared.iter().any(|it| it.is_of(&new.key) && has_same_times(&it.rule, &new.rule))
-    });
-    let missing = missing.iter().map(|Entry { key, rule, .. }| {
-        format!(
-            "on(start) schedules {key} at {rule}, but a deployment does not run on(start), so this \
-             schedule is not in force: declare it with `:- schedule({rule}, {key}).`"
-        )
-    });
-    let left = left.iter().map(|Entry { key, rule, .. }| {
+    let named = left.iter().take(MAX_NAMED).map(|Entry { key, rule, .. }| {
         format!(
             "{key} stays scheduled at {rule}, as an earlier on(start) has set it, although this \
              version does not: cancel it with `synod pending --cancel`, or declare it with `:- \
              schedule({rule}, {key}).`"
         )
     });
-    let mut all: Vec<_> = missing.chain(left).collect();
-    if all.len() > MAX_NAMED {
-        let more = all.len() - MAX_NAMED;
-        all.truncate(MAX_NAMED);
-        all.push(format!("{more} more schedules of on(start) differ from those of the space"));
-    }
-    Ok(all)
+    let more = left.len().saturating_sub(MAX_NAMED);
+    let more = (more > 0).then(|| format!("{more} more schedules of an earlier on(start) stay"));
+    Ok(named.chain(more).collect())
 }
 
 /// Runs `on(start)` in an engine whose writes and effects are dropped, and returns the recurring schedules that it sets. `None` if

@@ -17,7 +17,7 @@ use synod_api::{Code, ErrorBody, UnhandledWork, error};
 use synod_context::AgentHandle;
 use synod_context::change_reader::Reader;
 use synod_core::agenda::{self, BY_DECLARATION, SCHEDULES, SENDER, author_by, owner_in, result_in};
-use synod_core::apply::{Effect, State};
+use synod_core::apply::{Change, Effect, State};
 use synod_core::command::partition_name;
 use synod_core::kb::Position;
 use synod_core::migration::is_same_agent;
@@ -107,6 +107,41 @@ async fn each_waiting(
     end: u64,
     mut visit: impl FnMut(Work) + Send,
 ) -> Result<(), ErrorBody> {
+    let visit = |change: &Change, n, effect: &Effect| {
+        let is_work = match effect {
+            Effect::Noted { note } => result_in(note).is_some_and(|it| it.0 == agent),
+            _ => change.by == SENDER,
+        };
+        let work = is_work.then(|| Work::of_trigger(&trigger_of(change, n, effect, false).0));
+        work.flatten().into_iter().for_each(&mut visit);
+    };
+    each_unhandled(space, agent, end, visit).await
+}
+
+/// Whether the log has an event for one of these heads that an agent has not handled yet.
+pub async fn has_waiting_event(
+    space: &Space,
+    agent: &str,
+    heads: &[Head],
+) -> Result<bool, ErrorBody> {
+    let mut is_found = false;
+    if heads.iter().any(Head::is_event) {
+        let visit = |change: &Change, n: u32, effect: &Effect| {
+            let trigger = (!is_found).then(|| trigger_of(change, n, effect, false).0);
+            is_found |= trigger.is_some_and(|it| heads.iter().any(|head| head.matches_event(&it)));
+        };
+        each_unhandled(space, agent, space.feed().applied(), visit).await?;
+    }
+    Ok(is_found)
+}
+
+/// Visits the events and results up to an index that the cursors of an agent have not passed, each with its number in its change.
+pub async fn each_unhandled(
+    space: &Space,
+    agent: &str,
+    end: u64,
+    mut visit: impl FnMut(&Change, u32, &Effect) + Send,
+) -> Result<(), ErrorBody> {
     let name = agent.to_owned();
     let look = space.read_state(move |state| {
         let whole = state.agents().get(&name)?;
@@ -134,17 +169,10 @@ async fn each_waiting(
         };
         for change in read.changes.iter().filter(|it| it.index <= end) {
             for (n, effect) in &change.effects {
-                let is_work = match effect {
-                    Effect::Noted { note } => result_in(note).is_some_and(|it| it.0 == agent),
-                    Effect::Emitted { .. } => change.by == SENDER,
-                    _ => false,
-                };
                 let at = Position { index: change.index, n: *n };
                 let cursor = || cursors.get(router.route(change, *n, effect)? as usize);
-                if is_work && cursor().is_some_and(|it| *it <= at) {
-                    Work::of_trigger(&trigger_of(change, *n, effect, false).0)
-                        .into_iter()
-                        .for_each(&mut visit);
+                if effect.is_trigger() && cursor().is_some_and(|it| *it <= at) {
+                    visit(change, *n, effect);
                 }
             }
         }
@@ -189,18 +217,19 @@ fn text_of(clauses: Vec<DroppedClause>) -> String {
 
 /// Adds lost clauses to the registry entry of an agent or instance. Once a program with the heads `claimed` holds the agent,
 /// the work that is pending for these clauses can only become less. Then it is noted, and clauses that no work needs are
-/// removed.
+/// removed. `has_events` says whether events wait for the lost clauses.
 pub async fn note_dropped(
     space: &Space,
     agent: &str,
-    lost: &[Head],
+    (lost, has_events): (&[Head], bool),
     claimed: Option<&[Head]>,
 ) -> Result<(), ErrorBody> {
     loop {
         let name = agent.to_owned();
         let look = space.read_state(move |state| {
             let cursor = state.cursor_of(&name).unwrap_or_default().index;
-            has_agenda(state).then(|| (registry_entry_of(state, &name), cursor))
+            let entry = registry_entry_of(state, &name);
+            (has_events || has_agenda(state) || !entry.text.is_empty()).then_some((entry, cursor))
         });
         let Some((entry, cursor)) = look.await.ok_or_else(stopping)? else { return Ok(()) };
         let mut clauses = clauses_in(&entry);
@@ -255,10 +284,7 @@ pub struct DroppedClauses {
 impl DroppedClauses {
     /// Marks the triggers of a batch that become letters if no clause matches them. `agent` is the name in the space.
     pub async fn mark(&mut self, handle: &AgentHandle, agent: &str, triggers: &mut [Trigger]) {
-        let is_work = |it: &Trigger| match it {
-            Trigger::Event { from, .. } => from == SENDER,
-            _ => matches!(it, Trigger::Activity { .. }),
-        };
+        let is_work = |it: &Trigger| matches!(it, Trigger::Event { .. } | Trigger::Activity { .. });
         if !triggers.iter().any(is_work) {
             return;
         }

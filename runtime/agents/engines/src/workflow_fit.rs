@@ -228,7 +228,7 @@ impl Survey {
                     let first = fact.slice_ref(shape::argument(fact, 1)?);
                     let first = keys.open(&first).of(&first)?;
                     let slot = shape::predicate(shape::argument(&first, 2)?)?.0;
-                    Some(matches!(slot, "branch" | "compensation" | "mail" | "queued"))
+                    Some(matches!(slot, "branch" | "compensation" | "mail" | "next" | "queued"))
                 };
                 let wanted = facts.iter().filter(|it| !has_slots || has_goals(&it.1) == Some(true));
                 wanted.filter_map(|it| opened(&keys, &it.1)).for_each(|it| self.add_fact(&it));
@@ -261,6 +261,7 @@ impl Survey {
                 goals.parts().for_each(|goal| self.add_goal(key, parts(module).0, goal));
             }
             ("start", []) => drop(self.unstarted.insert(digest(key))),
+            ("start", [goal, _]) => self.add_goal(key, MAIN, goal),
             ("compensation", [module, goal, ..]) => self.add_goal(key, parts(module).0, goal),
             // A parked branch takes its rest from the new program, which may be the fix for a call of something unknown.
             ("branch", [_, _, wait, _, next]) if parts(wait).0 != "parked" => {

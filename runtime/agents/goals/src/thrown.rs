@@ -19,7 +19,7 @@ use synod_engine_client::goal::frames::{argument, reason_of};
 use synod_engine_client::log::{MAX_LINE_BYTES, Seal};
 use synod_programs::file_names::as_original;
 use synod_prolog::frame::{Caller, GoalText};
-use synod_prolog::stored_secret;
+use synod_prolog::{stored_secret, why_too_many_answers};
 use synod_term::Term;
 
 /// The most places of errors that are remembered for one program.
@@ -46,6 +46,9 @@ impl Thrown {
         goal: &Goal,
         destroyed: u64,
     ) -> ErrorBody {
+        if let Some(why) = self.excess() {
+            return why;
+        }
         let reason = self.term.as_deref().and_then(reason_of);
         let hint = if reason.is_some() { NEEDS_WRITES } else { "" };
         let user = goal.context.caller.as_ref().filter(|_| self.is_hidden_from(goal));
@@ -104,7 +107,7 @@ impl Thrown {
     /// Whether the caller of a goal gets only an id. A user is told the program's own terms, and a webhook only refusals.
     pub(crate) fn is_hidden_from(&self, goal: &Goal) -> bool {
         match goal.context.caller.as_ref().map(|it| it.role.as_str()) {
-            _ if !matches!(goal.text, GoalText::Typed { .. }) => false,
+            _ if !matches!(goal.text, GoalText::Typed { .. }) || self.excess().is_some() => false,
             Some(Caller::USER) => self.outline().is_some() && self.refusal(goal).is_none(),
             Some(Caller::WEBHOOK) => self.refusal(goal).is_none(),
             _ => false,
@@ -152,6 +155,11 @@ impl Thrown {
         let is_webhook = goal.context.caller.as_ref().is_some_and(|it| it.role == Caller::WEBHOOK);
         let is_told = matches!(goal.text, GoalText::Typed { .. }) && !is_webhook;
         refusals::of_call(&ball).or_else(|| refusals::of_constraint(&ball).filter(|_| is_told))
+    }
+
+    /// Returns the error of a call with more answers than its export allows. Only the caller can ask for fewer.
+    fn excess(&self) -> Option<ErrorBody> {
+        why_too_many_answers(&self.decoded()?).map(|why| error(Code::TooLarge, why))
     }
 
     fn decoded(&self) -> Option<Term> {

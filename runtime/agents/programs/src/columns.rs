@@ -1,6 +1,7 @@
 //! The migrations that follow from a program's columns: from those that its agent has declared last to those that it has.
 
 use super::definition::Definition;
+use super::notes::former_columns;
 use std::collections::BTreeSet;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::migration::{Migration, all_applied, applied, is_same_agent, within};
@@ -68,8 +69,11 @@ impl Columns {
             let left = own().rfind(|it| is_left(&predicate(&it.1)));
             let left = left.filter(|_| own().all(|it| it.1.arity() != new.arity())).cloned();
             // A stopped agent may still have the declaration from before a migration.
-            let in_place = namesakes().rfind(|it| it.1.arity() == new.arity());
-            let in_place = in_place.filter(|_| !is_migrated(kb, written, &predicate(new))).cloned();
+            let in_place = namesakes().rfind(|it| it.1.arity() == new.arity()).cloned();
+            // Its facts may have been written without types since, so those columns are no agent's own.
+            let former = || Some((String::new(), former_columns(kb, &predicate(new))?));
+            let in_place =
+                in_place.or_else(former).filter(|_| !is_migrated(kb, written, &predicate(new)));
             all.extend(left.into_iter().chain(in_place).map(|(agent, old)| Succession {
                 old,
                 new: new.clone(),
@@ -207,10 +211,7 @@ impl Succession {
     pub fn renames(&self) -> Vec<String> {
         let of = predicate(&self.new);
         let sentence = |(old, new): (String, String)| {
-            format!(
-                "{old} of {of} is renamed to {new}, and keeps its values. To start {new} without \
-                 them, remove {old} in one deployment and add {new} in the next, or write a migration"
-            )
+            format!("{old} of {of} is renamed to {new}, and keeps its values")
         };
         self.difference().renamed.into_iter().map(sentence).collect()
     }

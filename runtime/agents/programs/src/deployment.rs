@@ -1,7 +1,7 @@
-//! The deployment record of an agent in its space: its deployed versions, the last one of a removed deployment, and where it
-//! is placed.
+//! The deployment record of an agent in its space: its deployed versions, the last one of a removed deployment, where it
+//! is placed, and when a version was last deployed a second time.
 //!
-//! These are three entries of a registry, since to any release an entry under the agent's own name means that it is deployed.
+//! These are four entries of a registry, since to any release an entry under the agent's own name means that it is deployed.
 //!
 //! A new version is pending until the agent is claimed with it. That claim is the switch; the entry only notes it afterwards.
 
@@ -18,6 +18,7 @@ use synod_space::Space;
 /// What the keys of an agent's other entries end with. No agent has such a name.
 const RETIRED: &str = "/retired";
 const PLACED: &str = "/placed";
+const REPEATED: &str = "/repeated";
 
 /// What a space says of an agent's versions and places.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +32,8 @@ pub struct Seen {
     /// The members on which it is placed, each with its options there.
     pub placed: BTreeMap<String, AgentOptions>,
     removed: Option<Removed>,
+    /// The index at which a deployment has last brought no new version.
+    repeated: u64,
     entry: Entry,
 }
 
@@ -62,7 +65,19 @@ impl Seen {
         let holder = state.agents().get(agent).and_then(|it| it.holder.clone()).filter(is_member);
         let placed = entry_of(state, format!("{agent}{PLACED}")).text;
         let placed = serde_json::from_str(&placed).unwrap_or_default();
-        Self { deployment, holder, is_unsettled, placed, removed: Removed::of(state, agent), entry }
+        let removed = Removed::of(state, agent);
+        let repeated = entry_of(state, format!("{agent}{REPEATED}")).index;
+        Self { deployment, holder, is_unsettled, placed, removed, repeated, entry }
+    }
+
+    /// The index at which its versions have last changed, or were deployed again.
+    pub fn changed_at(&self) -> u64 {
+        self.entry.index.max(self.repeated)
+    }
+
+    /// Returns what changes each time that somebody deploys the agent.
+    pub fn last_request(&self) -> (Option<(u64, Option<u64>)>, u64) {
+        (self.deployment.versions.last().map(|it| (it.version, it.begun)), self.repeated)
     }
 
     /// Returns the deployment record as a node reads it.
@@ -180,6 +195,14 @@ pub async fn update<T>(
             return Ok(result);
         }
     }
+}
+
+/// Notes that the newest version was deployed once more, for the nodes on which the agent is stopped.
+pub async fn repeat(space: &Space, agent: &str) -> Result<(), ErrorBody> {
+    let entry = read_entry(space, format!("{agent}{REPEATED}")).await?;
+    let text = space.feed().applied().to_string();
+    // After a conflict, another deployment has done the same.
+    space.register(Registry::Deployments, vec![Entry { text, ..entry }]).await.map(drop)
 }
 
 /// Gives up the pending version if it has this hash, unless the error may pass.

@@ -16,6 +16,7 @@ pub mod errors;
 pub mod file_names;
 pub mod modules;
 pub mod needs;
+pub mod notes;
 pub mod outside_answers;
 pub mod rebuilder;
 pub mod rebuilt;
@@ -37,14 +38,15 @@ use synod_agent_core::filter::Filter;
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::command::{Declaration, Layout, Mode};
 use synod_core::migration::Migration;
+use synod_prolog::lint::digests;
 use synod_prolog::reading::Reading;
-use synod_prolog::{NoSwi, decoded_source, frame};
+use synod_prolog::{NoSwi, decoded_source, frame, source_text};
 use synod_space::NotProposed;
 
 /// Bytes of a program's file, at most.
 const MAX_PROGRAM_BYTES: u64 = 16 << 20;
 
-/// The warning about a version that drops all restrictions of its predecessor.
+/// The warning about a rebuild that drops all restrictions of its agent.
 pub const NO_EXPORTS: &str = "the program no longer has exported/1, so members and token holders can now call all of its \
      predicates";
 
@@ -59,6 +61,8 @@ pub struct Loaded {
     pub lacks_dialects: bool,
     /// Its rules for facts of an earlier shape.
     pub migrations: Vec<Migration>,
+    /// The digests of the rules of its migrations, in their order. An engine for goals reports no files, and so has none.
+    pub rules: Vec<Vec<digests::Defined>>,
     /// Its predicates with named columns.
     pub columns: columns::Columns,
     /// The permissions that it needs of a node.
@@ -69,7 +73,7 @@ pub struct Loaded {
     pub layout: Layout,
     /// Whether the log is to record all that the agent handles and sends.
     pub records: bool,
-    /// Whether an event becomes a letter if its handler throws or fails.
+    /// Whether an event also becomes a letter if its handler only fails.
     pub letters: bool,
     /// Whether the program may have a clause for ordered datagrams.
     pub datagrams: bool,
@@ -138,7 +142,14 @@ impl Loaded {
             events,
             datagrams,
             wants_details: frame::wants_details(&self.datagram_forms),
+            start: self.start_digest(),
         }
+    }
+
+    fn start_digest(&self) -> Option<[u8; 32]> {
+        // A clause that the text does not show may come from any of it.
+        let unseen = || self.handlers.iter().any(Head::is_start).then(|| self.files_hash());
+        digests::of_start(&texts_of(&self.files)).or_else(unseen)
     }
 
     /// Returns a hash of the files that the engine has read.
@@ -152,19 +163,21 @@ impl Loaded {
     pub fn warnings_after(&self, before: &Self, file: &Path) -> Vec<Problem> {
         let mut warnings = self.warnings.clone();
         let mut warn = |text: String| warnings.push(warning(&file.display().to_string(), text));
-        if self.exports.is_empty() && !before.exports.is_empty() {
-            warn(NO_EXPORTS.to_owned());
-        }
         let mut lost = before.events.clone().unwrap_or_default();
         lost.retain(|event| self.events.as_ref().is_some_and(|now| !now.contains(event)));
         if !lost.is_empty() {
             let lost = lost.join(", ");
             warn(format!(
-                "the program no longer has a clause for {lost}, so these events are now ignored"
+                "the program no longer has a clause for {lost}, so new such events are ignored"
             ));
         }
         warnings
     }
+}
+
+/// Returns the texts of a program's files.
+pub fn texts_of(files: &[frame::SourceFile]) -> Vec<String> {
+    files.iter().map(|it| source_text(&it.bytes)).collect()
 }
 
 /// Why no engine has loaded the program.

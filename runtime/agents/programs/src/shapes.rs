@@ -1,14 +1,16 @@
 //! Whether a program fits the shape of a space's facts: which of its migrations are due, which it has missed, and which
 //! facts it leaves behind.
 
-use super::Loaded;
 use super::columns::{Columns, Succession};
+use super::{Loaded, notes};
 use std::collections::BTreeSet;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::agenda::WORKFLOW_FACTS;
 use synod_core::apply::State;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::migration::{Migration, all_applied, applied, is_same_agent};
+use synod_prolog::invariant::relation::predicate;
+use synod_prolog::lint::digests::Defined;
 use synod_space::Space;
 use synod_store::past::is_bookkeeping;
 use synod_term::Term;
@@ -18,6 +20,7 @@ use synod_term::Term;
 pub struct Shapes {
     declared: BTreeSet<Indicator>,
     migrations: Vec<Migration>,
+    rules: Vec<Vec<Defined>>,
     columns: Columns,
 }
 
@@ -63,7 +66,8 @@ impl Shapes {
     /// Takes what a loaded program says of the shape of its facts.
     pub fn of(loaded: &Loaded) -> Self {
         let declared = loaded.declared.iter().map(|it| it.predicate.clone()).collect();
-        Self { declared, migrations: loaded.migrations.clone(), columns: loaded.columns.clone() }
+        let (migrations, rules) = (loaded.migrations.clone(), loaded.rules.clone());
+        Self { declared, migrations, rules, columns: loaded.columns.clone() }
     }
 
     /// Returns the declarations that take over the facts of other ones.
@@ -71,14 +75,17 @@ impl Shapes {
         self.columns.successions(kb, &self.migrations, &self.declared)
     }
 
-    /// Returns a sentence for each column that gets another name.
+    /// Returns a sentence for each column whose stored values get another name.
     pub fn renames(&self, kb: &Kb) -> Vec<String> {
-        self.successions(kb).iter().flat_map(Succession::renames).collect()
+        let has_facts =
+            |it: &&Succession| kb.predicate(&predicate(&it.old)).is_some_and(|it| !it.is_empty());
+        self.successions(kb).iter().filter(has_facts).flat_map(Succession::renames).collect()
     }
 
     fn due(&self, kb: &Kb) -> Result<Vec<Migration>, String> {
         let mut due = Vec::<Migration>::new();
-        for it in &self.migrations {
+        for (n, it) in self.migrations.iter().enumerate() {
+            notes::check_unchanged(kb, it, self.rules.get(n).map_or(&[], Vec::as_slice))?;
             if !is_applied(kb, it) {
                 due.push(it.clone());
             } else if let Some(new) =
@@ -153,7 +160,7 @@ impl Shapes {
 
     /// Returns a warning for each predicate with facts that the agent has had, or has with another arity, and that nobody
     /// would read.
-    pub fn orphans(&self, state: &State, agent: &str) -> Vec<String> {
+    pub fn orphans(&self, state: &State, agent: &str) -> Vec<Orphan> {
         let (mut before, mut of_others) = (BTreeSet::new(), BTreeSet::new());
         for (name, known) in state.agents() {
             let declared = known.declared.iter().map(|it| &it.predicate);
@@ -192,10 +199,21 @@ impl Shapes {
                 format!("{} facts", facts.len())
             };
             let advice = advice(of, to, applied(kb, of).len() + 1);
-            Some(format!("{of} has {count}, which this program does not see. {advice}"))
+            let text = format!("{of} has {count}, which this program does not see. {advice}");
+            // A program that does not fit the migrations is refused in any case, with a better reason.
+            let is_new = |it: &Indicator| !before.contains(it) && self.due(kb).is_ok();
+            Some(Orphan { text, is_reshaped: before.contains(of) && namesake.is_some_and(is_new) })
         });
         warnings.collect()
     }
+}
+
+/// A predicate whose facts a program does not see.
+pub struct Orphan {
+    /// Says so, and what to do.
+    pub text: String,
+    /// Whether the program has just given it another arity, and so would answer as if the facts had never been.
+    pub is_reshaped: bool,
 }
 
 fn is_applied(kb: &Kb, migration: &Migration) -> bool {

@@ -16,11 +16,13 @@ use synod_context::agent::request::{Reply, request};
 use synod_context::agent::status::State;
 use synod_context::{AgentHandle, Context};
 use synod_core::apply::DeadLetter;
-use synod_core::command::Command;
-use synod_core::kb::Position;
+use synod_core::command::{Command, MAX_LETTERS};
+use synod_core::kb::{Pattern, Position};
 use synod_core::subject::Opened;
 use synod_space::{Space, commit_command};
 use synod_term::Term;
+use synod_term::spelling::normal;
+use synod_term::text::{Dialect, read_as_written};
 
 /// An agent's name in the space, and its letters.
 type Known = (String, BTreeMap<Position, DeadLetter>);
@@ -106,8 +108,12 @@ impl Letters {
             for (position, letter) in &chosen {
                 check_droppable(&agent.space, name, *position, &letter.event).await?;
             }
-            let positions = chosen.keys().copied().collect();
-            commit_command(&agent.space, &Command::DropLetters { agent: known, positions }).await?;
+            let positions: Vec<Position> = chosen.keys().copied().collect();
+            for some in positions.chunks(MAX_LETTERS) {
+                let command =
+                    Command::DropLetters { agent: known.clone(), positions: some.to_vec() };
+                commit_command(&agent.space, &command).await?;
+            }
             Ok(chosen.iter().map(letter_info).collect())
         })
     }
@@ -150,12 +156,13 @@ fn choose(
     mut letters: BTreeMap<Position, DeadLetter>,
     which: &LettersRequest,
 ) -> Result<BTreeMap<Position, DeadLetter>, ErrorBody> {
-    match (which.all, which.positions.is_empty()) {
-        (true, true) => return Ok(letters),
-        (false, false) => {}
+    match (which.all, which.positions.is_empty(), &which.matching) {
+        (true, true, None) => return Ok(letters),
+        (false, true, Some(pattern)) => return matching(letters, pattern),
+        (false, false, None) => {}
         _ => {
-            let text = "select the dead letters: give either positions, as `synod agent letters` \
-                 shows them, or all";
+            let text = "select the dead letters in one way: by positions, as `synod agent letters` \
+                 shows them, by a pattern, or all";
             return Err(error(Code::BadRequest, text));
         }
     }
@@ -177,6 +184,25 @@ fn choose(
         unknown.join(", ")
     );
     Err(error(Code::NotFound, text))
+}
+
+/// Selects the letters whose triggers, or the terms of whose events, unify with a pattern.
+fn matching(
+    mut letters: BTreeMap<Position, DeadLetter>,
+    pattern: &str,
+) -> Result<BTreeMap<Position, DeadLetter>, ErrorBody> {
+    let read = read_as_written(pattern, Dialect::Scryer);
+    let read = read
+        .map_err(|e| error(Code::Syntax, format!("the pattern {pattern:?}: {e}")))?
+        .normalized();
+    let free = |n| Term::Var(u32::MAX - n);
+    let as_event = Term::structure("event", [free(0), free(1), read.clone()]);
+    // Encoding numbers the variables anew.
+    let encoded =
+        [read, as_event].into_iter().filter_map(|it| Term::decode(&it.encode().ok()?).ok());
+    let patterns: Vec<Pattern> = encoded.map(Pattern::exact).collect();
+    letters.retain(|_, letter| patterns.iter().any(|it| it.matches(&normal(&letter.event))));
+    Ok(letters)
 }
 
 fn letter_info((position, letter): (&Position, &DeadLetter)) -> LetterInfo {

@@ -38,6 +38,7 @@ impl ActAs {
         if claims.insert("sub".to_owned(), user.as_str().into()).is_some_and(|sub| sub != user) {
             return bad("the claim sub is the user's name: leave the claim out".to_owned());
         }
+        check_claims(&claims)?;
         let claims = Value::Object(claims).to_string();
         if claims.len() > MAX_CLAIMS_BYTES {
             return bad(format!("the claims may have at most {MAX_CLAIMS_BYTES} bytes as JSON"));
@@ -48,5 +49,35 @@ impl ActAs {
             may_write: true,
             scope: None,
         })
+    }
+}
+
+/// Refuses claims with a number beyond 64 bits, which may be an integer that was rounded when it was read.
+pub fn check_claims(claims: &Map<String, Value>) -> Result<(), ErrorBody> {
+    fn is_inexact(value: &Value) -> bool {
+        match value {
+            Value::Number(n) => {
+                n.is_f64() && n.as_f64().is_some_and(|n| n.abs() >= i64::MAX as f64)
+            }
+            Value::Array(items) => items.iter().any(is_inexact),
+            Value::Object(members) => members.values().any(is_inexact),
+            _ => false,
+        }
+    }
+    claims.iter().find(|(_, value)| is_inexact(value)).map_or(Ok(()), |(name, _)| {
+        let text = format!("the claim {name} has a number beyond 64 bits: pass its digits as text");
+        Err(error(Code::BadRequest, text))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_claim_is_never_rounded() {
+        let check = |json| check_claims(&serde_json::from_str(json).unwrap());
+        assert!(check(r#"{"a": [18446744073709551615, -9223372036854775808, 0.1]}"#).is_ok());
+        assert!(check(r#"{"a": [{"b": 18446744073709551617}]}"#).is_err());
     }
 }

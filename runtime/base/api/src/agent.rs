@@ -47,7 +47,7 @@ pub struct AgentOptions {
     #[serde(skip_serializing_if = "Letters::is_fatal")]
     pub letters: Letters,
     /// The number of events in a row whose handlers threw or failed, after which the agent pauses; 0 if it never does.
-    /// The default is 100 if such events become letters, and otherwise 0.
+    /// The default is 100 with `letters: errors`, and otherwise 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pause_after: Option<u64>,
     /// The agent whose history this one handles again. The node sets it (`synod rebuild`).
@@ -59,10 +59,10 @@ pub struct AgentOptions {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Letters {
-    /// Those on which engines die, and those that exceed a limit.
+    /// Those whose handler throws, ends its engines or exceeds a limit.
     #[default]
     Fatal,
-    /// Also those whose handler throws or fails.
+    /// Also those whose handler fails.
     Errors,
 }
 
@@ -269,7 +269,7 @@ pub struct AgentInfo {
     pub echoes: u64,
     /// The number of its dead letters.
     pub letters: u64,
-    /// The maximum number of dead letters.
+    /// The number of dead letters at which it pauses until its space has feature level 5; then 0, for no limit.
     pub max_letters: u64,
     /// The number of triggers without a position that were dropped because its queue was full.
     pub dropped: u64,

@@ -31,6 +31,38 @@ pub struct DeployRequest {
     /// With `dry_run`: also replay the events and calls of this last period on the program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compare_ms: Option<u64>,
+    /// The changes that are meant, although they would be refused as likely mistakes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub confirm: Vec<Hazard>,
+}
+
+/// A change that does harm unless it is meant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Hazard {
+    /// The stored values of a column get another name.
+    Rename,
+    /// The agent loses its last export, so that all its predicates can be called.
+    Open,
+    /// A new agent does work that another one does already.
+    Overlap,
+    /// A predicate with facts gets another arity, and no migration converts them.
+    Arity,
+}
+
+impl Hazard {
+    /// All of them.
+    pub const ALL: [Self; 4] = [Self::Rename, Self::Open, Self::Overlap, Self::Arity];
+
+    /// The word by which it is confirmed.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Rename => "rename",
+            Self::Open => "open",
+            Self::Overlap => "overlap",
+            Self::Arity => "arity",
+        }
+    }
 }
 
 /// A request to deploy an earlier version again.
@@ -49,6 +81,9 @@ pub struct RollbackRequest {
     /// Only return the plan, and change nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
+    /// The changes that are meant, although they would be refused as likely mistakes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub confirm: Vec<Hazard>,
 }
 
 /// A version that the agent has switched to, or would switch to after a dry run.

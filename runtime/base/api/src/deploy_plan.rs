@@ -21,7 +21,7 @@ pub struct DeployPlan {
     pub removed_exports: Vec<String>,
     /// The declared schedules that are added, changed or removed.
     pub schedules: Vec<ScheduleChange>,
-    /// Where the space's schedules differ from those that `on(start)` sets. A deployment does not run that handler.
+    /// The recurring schedules that an earlier `on(start)` has set, and that stay although this version does not set them.
     pub start_schedules: Vec<String>,
     /// The pending work that only the previous program has clauses for.
     pub unhandled: Vec<UnhandledWork>,
@@ -45,9 +45,8 @@ pub struct DeployPlan {
 impl DeployPlan {
     /// Returns its sentences about what may be a mistake. A reply also has them among its warnings.
     pub fn warnings(&self) -> Vec<String> {
-        let Self { orphaned_facts, renames, removed_exports, start_schedules, workflows, .. } =
-            self;
-        let texts = [orphaned_facts, renames, removed_exports, start_schedules, workflows];
+        let Self { orphaned_facts, removed_exports, start_schedules, workflows, .. } = self;
+        let texts = [orphaned_facts, removed_exports, start_schedules, workflows];
         let texts = texts.into_iter().flatten().cloned();
         texts.chain(self.unhandled.iter().map(UnhandledWork::to_string)).collect()
     }

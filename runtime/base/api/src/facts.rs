@@ -14,7 +14,7 @@ pub struct FactsRequest {
     /// The space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
-    /// The maximum number of facts.
+    /// The maximum number of facts. Without it or `all`, more facts than one reply can have are an error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<u64>,
     /// The index that the knowledge base must have reached first.
@@ -74,6 +74,9 @@ pub struct ForgetRequest {
     /// Whether the key is destroyed although this node knows nothing of the subject.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub force: bool,
+    /// Whether the subject's pending work is lost with it: no workflow is cancelled first, and nothing refuses the request.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub abandon: bool,
 }
 
 /// What became of a subject that was to be forgotten.
@@ -85,6 +88,9 @@ pub struct Forgotten {
     pub facts: std::collections::BTreeMap<String, u64>,
     /// How many letters to agents were about it. They were dropped.
     pub letters: u64,
+    /// How many of its workflows were cancelled first. They have run their compensations.
+    #[serde(default)]
+    pub workflows: u64,
     /// How many hashes of blobs it has named that no other fact names. Each node removes these blobs within seconds.
     #[serde(default)]
     pub blobs: u64,

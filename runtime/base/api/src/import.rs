@@ -26,6 +26,8 @@ pub struct ImportQuery {
     pub key: Option<String>,
     /// For `replace` and `update`: a predicate that is meant even if the body has no fact of it, as in `item/3`.
     pub predicate: Option<String>,
+    /// The path of the file that the facts are from, by which a later import knows it again.
+    pub file: Option<String>,
 }
 
 /// How an import treats the facts that a space has.
@@ -33,10 +35,12 @@ pub struct ImportQuery {
 #[serde(rename_all = "snake_case")]
 pub enum ImportMode {
     /// Adds the facts that no earlier import of this body has added, whatever has become of the others.
-    #[default]
     New,
     /// Adds the facts that the space lacks.
     Missing,
+    /// As `missing`, but refuses a body whose facts may either repeat or correct those of the space.
+    #[default]
+    Unambiguous,
     /// Gives the predicates of the body exactly its facts, in one step.
     Replace,
     /// Has each fact take the place of the one with its key, in one step. An argument that is a variable keeps its value.

@@ -81,7 +81,6 @@ pub use socket::*;
 pub use solved::Solved;
 pub use space::*;
 use std::collections::BTreeMap;
-use synod_term::text::{self, Dialect};
 pub use visitor::*;
 pub use why::*;
 
@@ -118,26 +117,9 @@ pub struct Broadcasted {
     /// Whether it is in the log.
     #[serde(flatten)]
     pub outcome: Outcome,
-    /// What may not have been meant.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub warning: Option<String>,
     /// What has become of it, if it is committed and its sender waits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reply: Option<EventReply>,
-}
-
-impl BroadcastRequest {
-    /// Returns a warning if the event has a variable without a value, which a handler would match with anything. One that
-    /// begins with `_` is taken to be meant.
-    pub fn warning(&self) -> Option<String> {
-        let read = text::read_named_as_written(&self.term, Dialect::Scryer).ok()?;
-        let mut names = read.variables.iter().map(|(name, _)| name);
-        let name =
-            names.find(|name| !name.starts_with('_') && !self.bindings.contains_key(*name))?;
-        Some(format!(
-            "{name} is a variable: a name or a text is \"{name}\"; the event was sent as it is"
-        ))
-    }
 }
 
 /// The outcome of a proposal.
@@ -262,13 +244,16 @@ pub struct LetterInfo {
     pub report: Option<String>,
 }
 
-/// A selection of an agent's letters: one of the two fields.
+/// A selection of an agent's letters: one of the three fields.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LettersRequest {
     /// The positions of their events, `INDEX.N`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub positions: Vec<String>,
+    /// A term with which their events or triggers unify.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub matching: Option<String>,
     /// Whether all letters are selected.
     #[serde(default)]
     pub all: bool,

@@ -25,11 +25,17 @@ pub struct RebuildRequest {
 }
 
 /// How a rebuild is to take its agent's place.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
 pub struct AcceptQuery {
-    /// Refuse the swap if the rebuild and the agent differ in their pending activities.
-    #[serde(default)]
+    /// Refuse the swap if the rebuild and the agent differ in their pending activities, or if past work was not repeated.
     pub strict: bool,
+}
+
+impl Default for AcceptQuery {
+    fn default() -> Self {
+        Self { strict: true }
+    }
 }
 
 /// The agent whose history is handled again.
@@ -95,9 +101,6 @@ pub struct RebuildInfo {
     /// The index of the first event that was skipped, or is a letter of the rebuild alone, because its handler threw `error(_, _)`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_error: Option<u64>,
-    /// The number of its letters that were dropped for newer ones, if any were.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub dropped_letters: Option<u64>,
     /// The number of its handlers that failed or threw where those of the agent are not known to have, if any did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newly_failed: Option<u64>,

@@ -83,10 +83,9 @@ impl Client {
     ) -> Result<Answer, Failure> {
         grants.permit(&request.url)?;
         let _turn = self.turns.acquire().await;
-        let default = if request.body.is_some() { Method::POST } else { Method::GET };
         let mut hop = Hop {
             url: request.url.clone(),
-            method: request.method.clone().unwrap_or(default),
+            method: request.method(),
             headers: secrets.fill_in(&request.headers, grants.secrets).await?,
             body: request.body.clone(),
         };

@@ -104,6 +104,12 @@ impl Request {
         BuildHasherDefault::<DefaultHasher>::new().hash_one((&self.url, &self.body, key))
     }
 
+    /// Its method, which follows from the body unless an option names it.
+    pub fn method(&self) -> Method {
+        let default = if self.body.is_some() { Method::POST } else { Method::GET };
+        self.method.clone().unwrap_or(default)
+    }
+
     /// Its own timeout, if it has one.
     pub fn timeout(&self) -> Option<Duration> {
         self.timeout

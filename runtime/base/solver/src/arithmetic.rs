@@ -233,6 +233,11 @@ impl Evaluation<'_> {
             _ if self.store.is_check && !is_function(self.store.dialect, name, args.len()) => {
                 Err(Fault::NotEvaluable)
             }
+            Dialect::Scryer | Dialect::ScryerSwi
+                if self.store.is_check && scryer::is_undecided(name, args) =>
+            {
+                Err(Fault::Uncertain(scryer::FAULT))
+            }
             Dialect::Scryer => scryer::apply(name, args),
             Dialect::ScryerSwi => scryer::apply_with_library(name, args),
             Dialect::Swi => swi::apply(name, args),
@@ -256,6 +261,9 @@ impl Evaluation<'_> {
             Fault::Type(kind, culprit) => {
                 Term::structure("type_error", [Term::atom(*kind), culprit.term()])
             }
+            Fault::NotEvaluable if !self.store.is_check && OF_SWI.contains(&name) => {
+                return Stop::Beyond;
+            }
             Fault::NotEvaluable => not_evaluable(name, args.len()),
             Fault::TooLarge => return self.store.give_up(Reason::Integer).into(),
             Fault::Uncertain(what) => return self.store.give_up(Reason::Uncertain(what)).into(),
@@ -274,6 +282,21 @@ impl Evaluation<'_> {
         }
     }
 }
+
+/// The machine gives a goal to `library(swi)` if one of these functions stands in its text.
+const OF_SWI: [&str; 11] = [
+    "atan",
+    "copysign",
+    "cputime",
+    "integer",
+    "log",
+    "log10",
+    "log2",
+    "msb",
+    "random",
+    "random_float",
+    "realtime",
+];
 
 fn not_evaluable(name: &str, arity: usize) -> Term {
     let culprit = Term::structure("/", [Term::atom(name), Term::integer(arity)]);

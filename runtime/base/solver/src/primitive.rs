@@ -13,6 +13,12 @@ pub(crate) enum Primitive {
     Differ,
     /// `'$grouped'(+Pairs, -Sorted)`: `keysort/2` for a caller that only wants equal keys together, so it causes no warning.
     Grouped,
+    /// `compare/3`, `sort/2` and `keysort/2` for `library(swi)`, which orders numbers by value in any program.
+    CompareByValue,
+    SortByValue,
+    KeySortByValue,
+    /// `'$has_dialect'(swi)`: the program has the dialect of that library.
+    HasDialect,
     /// `host(+Request, -Answer)`.
     Host,
     /// `host_do(+Request)`.
@@ -58,6 +64,10 @@ impl Primitive {
         Some(match (name, arity) {
             ("$dif", 2) => Self::Differ,
             ("$grouped", 2) => Self::Grouped,
+            ("$compare_by_value", 3) => Self::CompareByValue,
+            ("$sort_by_value", 2) => Self::SortByValue,
+            ("$keysort_by_value", 2) => Self::KeySortByValue,
+            ("$has_dialect", 1) => Self::HasDialect,
             ("host", 2) => Self::Host,
             ("host_do", 1) => Self::HostDo,
             ("$remember", 1) => Self::Remember,
@@ -83,7 +93,8 @@ impl Primitive {
 pub(crate) enum CheckPrimitive {
     /// `'$fold'(+Function, +Expressions, -Value)` combines their values. It fails if there is none.
     Fold,
-    /// `'$check_sorted'(+Which, +List, -Sorted)`, where `Which` is `set` or `all`.
+    /// `'$check_sorted'(+Which, +List, -Sorted)`, where `Which` is `standard` for `sort/2`, and `set` or `all` for the predicates of
+    /// `library(swi)`.
     Sorted,
     /// `'$string_chars'(@String, -Chars)` fails for all but a string of SWI-Prolog.
     StringChars,

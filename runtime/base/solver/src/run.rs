@@ -121,6 +121,8 @@ pub(crate) struct Run {
     ball: Option<Ball>,
     /// The closure that could not be called.
     unknown: Option<Indicator>,
+    /// The predicate `on/1`, if the goal is a handler.
+    pub(crate) handler: Option<usize>,
     /// What the goal has printed.
     pub(crate) output: String,
     /// Whether the machine may have as a list of characters what is a string here. `library(swi)` tells them apart.
@@ -130,6 +132,7 @@ pub(crate) struct Run {
 impl Run {
     /// Forgets the last goal.
     pub(crate) fn clear(&mut self) {
+        self.handler = None;
         self.store.clear();
         self.frames.clear();
         self.choices.clear();
@@ -381,6 +384,14 @@ impl Run {
                 Alternative::Instruction(to) => {
                     self.instruction = to;
                     true
+                }
+                // The machine undoes what a clause of on/1 has done before the next one.
+                Alternative::Clauses { predicate, .. }
+                    if self.handler == Some(predicate)
+                        && self.choices.is_empty()
+                        && world.has_handler_acted() =>
+                {
+                    return Err(Beyond);
                 }
                 Alternative::Clauses { predicate, arguments, key, from } => {
                     self.try_clause(program, predicate, arguments, key, from)?

@@ -138,6 +138,7 @@ impl Solver {
         let handler = *program.modules[0].own.get(&(on, 1)).ok_or(Beyond)?;
         let trigger = run.store.import(trigger, &mut Vec::new())?;
         let goal = run.store.compound(on, &[trigger])?;
+        run.handler = Some(handler);
         let handled = match run.first(program, world, goal) {
             Ok(true) => Handled::Succeeded,
             Ok(false) if run.has_clause(program, handler, trigger)? => Handled::Failed,

@@ -120,11 +120,16 @@ impl Store {
                 "ascii" => true,
                 "control" => c.is_control(),
                 "decimal_digit" => c.is_ascii_digit(),
+                "lower" => c.is_lowercase(),
+                "upper" => c.is_uppercase(),
                 "whitespace" => c.is_whitespace(),
                 _ => return Err(Beyond),
             }),
             (_, Some((name, args))) if self.name(name) == "upper" && args.len() == 1 => {
                 self.unify_text(args[0], &c.to_uppercase().to_string())
+            }
+            (_, Some((name, args))) if self.name(name) == "lower" && args.len() == 1 => {
+                self.unify_text(args[0], &c.to_lowercase().to_string())
             }
             _ => Err(Beyond),
         }

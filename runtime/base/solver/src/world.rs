@@ -89,6 +89,10 @@ pub trait World {
     fn shows_output(&self) -> bool {
         true
     }
+    /// Whether the running handler has written or has had an effect.
+    fn has_handler_acted(&self) -> bool {
+        false
+    }
     /// Is asked after every 1,024 instructions. The goal is beyond the solver if it may not go on.
     fn may_go_on(&mut self) -> bool {
         true

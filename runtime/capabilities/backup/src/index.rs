@@ -3,6 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use synod_api::hex::fixed;
+use synod_capability::RESTORED_BLOBS;
 use synod_store::files::SUBJECT_KEYS;
 
 /// The contents of one file of a backup. Its `pieces` are in this file, and what it has `kept` is in the one before.
@@ -146,6 +148,17 @@ impl Index {
         })
     }
 
+    /// How many blobs it has.
+    pub fn count_blobs(&self) -> usize {
+        self.files.iter().filter(|file| blob_hash(&file.path).is_some()).count()
+    }
+
+    /// Notes that it is not whole.
+    pub(crate) fn leave_out(&mut self, remark: String) {
+        self.gaps.get_or_insert_default().left_out = true;
+        self.remarks.push(remark);
+    }
+
     fn has_keys(&self, space: &str) -> bool {
         let path = keys_path(space);
         self.files.iter().any(|file| file.path == path)
@@ -164,9 +177,24 @@ pub fn keys_path(space: &str) -> String {
     format!("spaces/{space}/{SUBJECT_KEYS}")
 }
 
-/// Whether a file is a segment of a log or a snapshot. Others can change anywhere.
+/// Returns what the paths of a space's blobs begin with. Their hashes follow.
+pub fn blobs_path(space: &str) -> String {
+    format!("spaces/{space}/{RESTORED_BLOBS}/")
+}
+
+/// Returns the hash of a file that is a blob.
+pub fn blob_hash(path: &str) -> Option<[u8; 32]> {
+    match path.split('/').collect::<Vec<_>>()[..] {
+        ["spaces", _, RESTORED_BLOBS, hash] => fixed(hash),
+        _ => None,
+    }
+}
+
+/// Whether a file is a segment of a log, a snapshot or a blob. Others can change anywhere.
 pub fn only_grows(path: &str) -> bool {
-    path.ends_with(".log") && path.contains("/log/") || path.ends_with(".snapshot")
+    path.ends_with(".log") && path.contains("/log/")
+        || path.ends_with(".snapshot")
+        || blob_hash(path).is_some()
 }
 
 fn is_zero(n: &u64) -> bool {

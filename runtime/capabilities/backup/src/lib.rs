@@ -6,6 +6,7 @@
 
 pub mod archive;
 mod backups;
+mod blobs;
 pub mod disk;
 mod error;
 pub mod format;
@@ -20,6 +21,7 @@ pub mod space;
 pub mod target;
 #[cfg(test)]
 mod tests;
+mod tunnels;
 mod verbs;
 
 pub use archive::Archive;

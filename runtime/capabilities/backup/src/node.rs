@@ -4,8 +4,10 @@ use super::archive::Archive;
 use super::error::ArchiveError;
 use super::source::{FOREGROUND, PROGRAM, SETTINGS};
 use super::space::{Founder, RestoreSpace, RestoreSpaceError};
+use super::tunnels;
 use serde::Serialize;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io;
@@ -63,6 +65,9 @@ pub struct RestoredNode {
     pub agents: Vec<String>,
     /// The agents that are there, and do not start with it.
     pub held: Vec<String>,
+    /// Its tunnels, which are switched off.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tunnels: Vec<String>,
 }
 
 /// A space of a restored node.
@@ -123,7 +128,7 @@ impl RestoreNode<'_> {
             }
         };
         let held = Folder::open(&aside.path, Some(&name))?;
-        let mut spaces = Vec::new();
+        let (mut spaces, mut ids) = (Vec::new(), BTreeMap::new());
         for space in &index.spaces {
             let founder = match &*space.name {
                 LOCAL => None,
@@ -140,6 +145,7 @@ impl RestoreNode<'_> {
             let progress = &mut *self.progress;
             let restore = RestoreSpace { archive, space, name, founder, recent, now, progress };
             let index = restore.run(&to)?;
+            ids.insert(space.id.clone(), hex(&folder::genesis_id(&to)?));
             spaces.push(RestoredSpace { name: space.name.clone(), index });
         }
         let (mut agents, mut idle) = (Vec::new(), Vec::new());
@@ -163,6 +169,7 @@ impl RestoreNode<'_> {
             let path = aside.path.join(setting);
             folder::replace_file(&path, &content).map_err(|e| RestoreError::Io(path, e))?;
         }
+        let tunnels = self.tunnels(&aside.path, &ids)?;
         json::check_data(&aside.path).map_err(FolderError::from)?;
         aside.move_up()?;
         drop(held);
@@ -174,7 +181,30 @@ impl RestoreNode<'_> {
             spaces,
             agents,
             held: idle,
+            tunnels,
         })
+    }
+
+    /// Restores the tunnels, switched off, and returns their names. `ids` has the new id of each space.
+    fn tunnels(
+        &self,
+        aside: &Path,
+        ids: &BTreeMap<String, String>,
+    ) -> Result<Vec<String>, RestoreError> {
+        let Some(content) = self.archive.read(tunnels::FILE)? else { return Ok(Vec::new()) };
+        let why = format!("{} cannot be read", tunnels::FILE);
+        let wrong = ArchiveError::Index(self.archive.path().to_owned(), why);
+        let mut file = tunnels::read(&content).ok_or(wrong)?;
+        let names = tunnels::switch_off(&mut file, ids);
+        folder::write_json(&aside.join(tunnels::FILE), &file)?;
+        for path in self.archive.below(&format!("{}/", tunnels::ALIASES)) {
+            folder::make(&aside.join(tunnels::ALIASES))?;
+            let (to, content) =
+                (aside.join(checked(self.archive, path)?), self.archive.read(path)?);
+            folder::replace_file(&to, &content.unwrap_or_default())
+                .map_err(|e| RestoreError::Io(to, e))?;
+        }
+        Ok(names)
     }
 
     /// Restores an agent's definition and program. Returns whether it starts with the node.

@@ -1,9 +1,10 @@
 //! Writing a backup, item by item.
 
 use super::format::{BackupId, Items, Kind, PIECE};
-use super::index::{Base, Ends, FileEntry, Index, only_grows};
+use super::index::{Base, Ends, FileEntry, Index, LEFT_OUT, blob_hash, only_grows};
 use super::source::{Source, SourceError, SourceFile};
 use std::collections::VecDeque;
+use std::io::ErrorKind;
 use synod_api::hex::hex;
 use synod_store::folder::Folder;
 
@@ -31,6 +32,8 @@ pub struct Producer {
     waiting: VecDeque<SourceFile>,
     /// The file that is being copied, its entry, and how much of it is done.
     current: Option<(SourceFile, FileEntry, u64)>,
+    /// The hash of that part, if it is a blob.
+    hasher: Option<blake3::Hasher>,
     /// The lock of a data folder whose node does not run.
     held: Option<Folder>,
 }
@@ -60,6 +63,7 @@ impl Producer {
             index,
             waiting,
             current: None,
+            hasher: None,
             held: None,
         }
     }
@@ -81,14 +85,34 @@ impl Producer {
                 if left > 0 {
                     let len = left.min(PIECE as u64);
                     let (offset, begins) = (items.offset(), *copied);
-                    let item = items.item(Kind::Piece, len as usize, |to| file.read(begins, to))?;
+                    let item = items.item(Kind::Piece, len as usize, |to| {
+                        file.read(begins, to)?;
+                        self.hasher.as_mut().map(|hasher| hasher.update(to));
+                        Ok::<_, SourceError>(())
+                    });
+                    let item = match item {
+                        Err(e) if self.hasher.take().is_some() => {
+                            self.index.leave_out(lacks_blob(&entry.path, e));
+                            self.current = None;
+                            continue;
+                        }
+                        item => item?,
+                    };
                     entry.pieces.push((offset, len as u32));
                     *copied += len;
                     return Ok(Some(item));
                 }
-                self.index.files.extend(self.current.take().map(|(_, entry, _)| entry));
+                let found = self.hasher.take().map(|hasher| *hasher.finalize().as_bytes());
+                match found == blob_hash(&entry.path) {
+                    true => self.index.files.extend(self.current.take().map(|(_, entry, _)| entry)),
+                    false => {
+                        self.index.leave_out(lacks_blob(&entry.path, "it is damaged on this node"));
+                        self.current = None;
+                    }
+                }
             }
             match self.waiting.pop_front() {
+                Some(file) if blob_hash(&file.path).is_some() => self.begin_blob(file),
                 Some(file) => self.begin(file)?,
                 None => break,
             }
@@ -110,6 +134,28 @@ impl Producer {
         Ok(())
     }
 
+    /// A blob never changes, so it is read only once. One that cannot be read does not keep the rest from being saved.
+    fn begin_blob(&mut self, mut file: SourceFile) {
+        let (path, pieces) = (file.path.clone(), Vec::new());
+        if let Some(&(len, ends)) = self.base.files.get(&path) {
+            self.index.previous = Some(self.base.id.clone());
+            return self.index.files.push(FileEntry { path, len, kept: len, ends, pieces });
+        }
+        let ends = match file.open_now() {
+            // No fact has named it for the whole retention, or its subject was forgotten.
+            Err(e) if e.kind() == ErrorKind::NotFound => return,
+            Err(e) => Err(e.to_string()),
+            Ok(()) => file.ends(file.len).map_err(|e| e.to_string()),
+        };
+        match ends {
+            Ok(ends) => {
+                let entry = FileEntry { path, len: file.len, kept: 0, ends, pieces };
+                (self.current, self.hasher) = (Some((file, entry, 0)), Some(blake3::Hasher::new()));
+            }
+            Err(why) => self.index.leave_out(lacks_blob(&path, why)),
+        }
+    }
+
     /// How much of a file the earlier backup has, in bytes.
     fn kept(&self, file: &SourceFile) -> Result<u64, SourceError> {
         let known = self.base.files.get(&file.path).filter(|_| only_grows(&file.path));
@@ -121,4 +167,12 @@ impl Producer {
             _ => Ok(0),
         }
     }
+}
+
+fn lacks_blob(path: &str, why: impl std::fmt::Display) -> String {
+    let hash = path.rsplit('/').next().unwrap_or(path);
+    format!(
+        "the blob {hash} {LEFT_OUT}: {why}. `synod file get` of that hash fetches it again from another member, and \
+         `synod file rm --force` gives it up"
+    )
 }

@@ -2,6 +2,7 @@
 
 use super::archive::Archive;
 use super::backups::{Backups, MAX_BACKUPS};
+use super::blobs;
 use super::index::{Base, LEFT_OUT, NO_LEADER, SpaceEntry};
 use super::producer::{Label, Producer};
 use super::source::{Source, SourceError, node_name};
@@ -17,10 +18,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_api::{Code, ErrorBody, Members, error, rfc3339};
 use synod_capability::Role::Admin;
-use synod_capability::{ApiError, Host, JsonInSpace, Routes, SoleMember};
+use synod_capability::{
+    ApiError, Copies, Host, JsonInSpace, Large, Routes, SoleMember, wait_for_copies,
+};
 use synod_space::{Reading, Space, Unavailable};
 use synod_store::folder::{LOCAL, random};
 use tokio::sync::mpsc;
@@ -30,6 +34,8 @@ use tokio::task::spawn_blocking;
 pub(crate) const MEDIA_TYPE: &str = "application/cbor-seq";
 /// Items of a backup that are read ahead of the client.
 const MAX_QUEUED: usize = 4;
+/// How long a backup waits for blobs that this node is still fetching.
+const BLOB_PATIENCE: Duration = Duration::from_secs(60);
 
 /// A request for a backup.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -75,7 +81,7 @@ pub(super) fn router(backups: Arc<Backups>, host: Arc<dyn Host>) -> Routes {
 
 async fn backup(
     State((backups, host)): State<Node>,
-    JsonInSpace(request): JsonInSpace<BackupRequest>,
+    Large(JsonInSpace(request)): Large<JsonInSpace<BackupRequest>>,
 ) -> Result<Response, ApiError> {
     let slot = Arc::clone(&backups.slots).try_acquire_owned().map_err(|_| {
         let why = format!("{MAX_BACKUPS} backups are under way: try again when one is done");
@@ -86,17 +92,29 @@ async fn backup(
         None => host.spaces(),
     };
     let (mut opened, mut source, mut known) = (Vec::new(), Source::default(), Vec::new());
+    let mut facts = Vec::new();
     for space in &spaces {
         // So the backup has what other members have acknowledged before it.
-        if space.read_index().await.is_none() {
+        let is_confirmed = space.read_index().await.is_some();
+        if !is_confirmed {
             note_missing(&mut source, space);
         }
+        // What may take long comes before the index is chosen, so that retention does not pass that.
+        let fetched = if is_confirmed { fetch_blobs(&*host, space).await } else { Ok(()) };
         let programs = space.read_state(|state| {
             state.agents().iter().map(|(name, it)| (name.clone(), it.program)).collect::<Vec<_>>()
         });
         known.extend(programs.await.unwrap_or_default());
         // Before the reader, which then contains all commands up to there, and they are committed.
         let index = space.feed().applied();
+        let fetched = match fetched {
+            Ok(()) if is_confirmed => fetch_blobs(&*host, space).await,
+            fetched => fetched,
+        };
+        if let Err(why) = fetched {
+            source.leave_out(format!("a part of the blobs of {} {LEFT_OUT}: {why}", space.name()));
+        }
+        facts.push(space.read_state(|state| state.kb().clone()).await);
         let reader = space.log_server().reader().await;
         let reader =
             reader.ok_or_else(|| ApiError::new(Code::Stopping, "the node is going down"))?;
@@ -115,6 +133,10 @@ async fn backup(
             source.add_space(&data, entry, &reader)?;
         }
         spaces.iter().for_each(|space| source.add_keys_of(space));
+        for (space, kb) in spaces.iter().zip(facts) {
+            let facts = || Some((kb?, space.subjects().get()));
+            blobs::add(&mut source, &data, (space.name(), space.id()), facts);
+        }
         if is_whole {
             source.add_agents(&data, Some(&running))?;
             source.add_settings(&data)?;
@@ -142,6 +164,11 @@ async fn backup(
     // After an error the chunked body has no end, so the client sees that it is incomplete.
     let body = Body::from_stream(stream::poll_fn(move |cx| items.poll_recv(cx)));
     Ok(([(CONTENT_TYPE, MEDIA_TYPE)], body).into_response())
+}
+
+/// Waits until this node has the blobs that the facts of a space name.
+async fn fetch_blobs(host: &dyn Host, space: &Space) -> Result<(), ErrorBody> {
+    wait_for_copies(space.name(), BLOB_PATIENCE, host.complete(space.clone(), Copies::Here)).await
 }
 
 /// Remarks on a space whose leader has not confirmed that this node has all of it.
@@ -188,7 +215,11 @@ async fn restore(
         };
         restore.run(to).map(drop).map_err(|e| restore_error(&e))
     });
-    Ok(Json(host.add_space(name, prepare).await?))
+    let mut members = host.add_space(name.clone(), prepare).await?;
+    // A replica of a cluster confirms nothing yet.
+    let taken = fetch_blobs(&*host, &host.space(&name)?).await.err();
+    members.remarks.extend(taken.filter(|why| why.code != Code::NoQuorum).map(|why| why.message));
+    Ok(Json(members))
 }
 
 /// Finds the space in a backup from which the space `new` is made.

@@ -1,6 +1,7 @@
 //! What is backed up: the files of spaces, as far as they are safe on the disk, and the programs of agents.
 
 use super::index::{ENDS_BYTES, Ends, Gaps, LEFT_OUT, SpaceEntry, keys_path};
+use super::tunnels;
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::io;
@@ -181,11 +182,17 @@ impl Source {
         ));
     }
 
-    /// Adds the settings of the node that a restored one keeps.
+    /// Adds the settings of the node that a restored one keeps, and its tunnels.
     pub fn add_settings(&mut self, data: &Path) -> Result<(), SourceError> {
-        for name in SETTINGS {
-            if let Some(content) = read_if_there(&data.join(name))? {
-                self.files.push(SourceFile::of_bytes(name.to_owned(), content));
+        for name in SETTINGS.map(str::to_owned).into_iter().chain(tunnels::files_in(data)) {
+            match read_if_there(&data.join(&name))? {
+                Some(content) if name == tunnels::FILE && tunnels::read(&content).is_none() => {
+                    self.leave_out(format!(
+                        "{name} {LEFT_OUT}, for it is damaged: fix or remove it"
+                    ));
+                }
+                Some(content) => self.files.push(SourceFile::of_bytes(name, content)),
+                None => {}
             }
         }
         Ok(())
@@ -399,6 +406,19 @@ impl SourceFile {
 
     fn of_bytes(path: String, bytes: Vec<u8>) -> Self {
         Self { path, len: bytes.len() as u64, content: Content::Bytes(bytes) }
+    }
+
+    /// A file that is opened only in its turn, since there may be many.
+    pub(crate) fn unopened(path: String, place: PathBuf) -> Self {
+        Self { path, len: 0, content: Content::File(None, place) }
+    }
+
+    /// Opens such a file, and finds its length.
+    pub(crate) fn open_now(&mut self) -> io::Result<()> {
+        if let Content::File(file, place) = &mut self.content {
+            self.len = file.insert(File::open(place)?).metadata()?.len();
+        }
+        Ok(())
     }
 
     fn close(&mut self) {

@@ -7,13 +7,14 @@
 use super::archive::Archive;
 use super::disk::ArchiveDisk;
 use super::error::ArchiveError;
-use super::index::SpaceEntry;
+use super::index::{SpaceEntry, blobs_path};
 use bytes::Bytes;
 use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use synod_api::hex::{fixed, hex};
+use synod_capability::RESTORED_BLOBS;
 use synod_core::apply::{Restore, RestoreError, State};
 use synod_core::command::{Admit, Batch, Checkpoint, Command, Configure, IssueTicket, Recover};
 use synod_core::level::TooNew;
@@ -186,6 +187,7 @@ impl RestoreSpace<'_> {
                 write_file(&path, &content, mode).map_err(|e| FolderError::Io(path, e))?;
             }
         }
+        restore_blobs(self.archive, &self.space.name, to, || (self.progress)(index))?;
         folder::require_level(to, restoring.state.level())?;
         let member = restoring.take_over(&self)?;
         if let Some(member) = member {
@@ -386,6 +388,37 @@ impl Restoring {
         };
         Ok((commands.iter().map(Command::encode).collect(), file))
     }
+}
+
+/// Writes the blobs of a space into the folder of the new one, from where its node takes them into the store.
+fn restore_blobs(
+    archive: &Archive,
+    space: &str,
+    to: &Path,
+    mut goes_on: impl FnMut() -> bool,
+) -> Result<(), RestoreSpaceError> {
+    let (below, to) = (blobs_path(space), to.join(RESTORED_BLOBS));
+    let mut buffer = Vec::new();
+    for (path, stored) in archive.files.iter() {
+        let Some(hash) = path.strip_prefix(&below).and_then(fixed::<32>) else { continue };
+        folder::make(&to)?;
+        let path = to.join(hex(&hash));
+        let io = |e| FolderError::Io(path.clone(), e);
+        let mut file =
+            OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path).map_err(io)?;
+        for extent in &*stored.extents {
+            let content = extent.read(&mut buffer)?;
+            file.write_all(&buffer[content]).map_err(io)?;
+            if !goes_on() {
+                return Err(RestoreSpaceError::Interrupted);
+            }
+        }
+        file.sync_all().map_err(io)?;
+    }
+    if to.is_dir() {
+        folder::sync(&to)?;
+    }
+    Ok(())
 }
 
 /// Makes checkpoints in an entry's data invalid as commands. They keep their length and their indexes.

@@ -1,6 +1,7 @@
 //! The verbs `synod backup` and `synod restore`.
 
 use super::archive::{Archive, Volume, files};
+use super::blobs;
 use super::error::ArchiveError;
 use super::index::{Base, Index, LEFT_OUT, SpaceEntry};
 use super::node::{RestoreNode, RestoredNode, Which};
@@ -47,8 +48,9 @@ pub(super) const RESTORE: Verb = Verb {
 
 /// Back up a node or one of its spaces
 ///
-/// The node may be running or stopped. A backup contains the facts and logs of all spaces, and the agents that start
-/// with the node, with their programs. It does not contain the programs of stopped agents or the node's private key.
+/// The node may be running or stopped. A backup contains the facts, logs and blobs of all spaces, the tunnels, and the
+/// agents that start with the node, with their programs. It does not contain the programs of stopped agents or the node's
+/// private key.
 ///
 /// Backups to a folder are incremental: each adds a file with the changes since the previous backup. An existing backup
 /// file is replaced only once the new backup is complete, and only if the new backup has all spaces of the old one,
@@ -86,7 +88,7 @@ struct Written {
 /// Create a new node from a backup
 ///
 /// The new node has its own name, identity and spaces, so it can run beside the original. Its data folder (--data) must
-/// be new or empty.
+/// be new or empty. Its tunnels are switched off.
 #[derive(Debug, Args)]
 struct Restore {
     /// File written by `synod backup`, or a folder of such files, of which the newest is used
@@ -121,6 +123,7 @@ struct Shown<'a> {
     bytes: u64,
     spaces: &'a [SpaceEntry],
     agents: &'a [String],
+    blobs: usize,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     remarks: &'a [String],
 }
@@ -308,6 +311,7 @@ fn of_folder(data: &Path, only: Option<String>, base: Base) -> Result<Producer, 
         }
         source.add_space(data, SpaceEntry::new(&name, id, None), &reader).map_err(Failure::of)?;
         source.add_stored_keys(data, &name).map_err(Failure::of)?;
+        blobs::add_stored(&mut source, data, (&name, id));
     }
     if only.is_none() {
         source.add_gone(data);
@@ -381,21 +385,22 @@ fn print(volume: &Volume, out: &mut Out) -> Result<(), Failure> {
     if out.is_json() {
         return out.json(&shown);
     }
-    let Shown { file, previous, agents, .. } = &shown;
+    let Shown { file, previous, agents, blobs, .. } = &shown;
     let (spaces, size) = (spaces(volume), bytes(volume.bytes));
     let agents = match agents {
         [] => String::new(),
         agents => format!("; agents: {}", agents.join(", ")),
     };
+    let blobs = if *blobs > 0 { format!("; blobs: {blobs}") } else { String::new() };
     let since = if previous.is_some() { " since the one before" } else { "" };
-    out.line(format_args!("{file}: {size}{since}; {spaces}{agents}"))
+    out.line(format_args!("{file}: {size}{since}; {spaces}{blobs}{agents}"))
 }
 
 fn shown(volume: &Volume) -> Shown<'_> {
     let Index { id, previous, made, node, spaces, agents, remarks, .. } = &volume.index;
     let (file, bytes) = (volume.path.display().to_string(), volume.bytes);
-    let previous = previous.as_deref();
-    Shown { file, id, previous, made, node, bytes, spaces, agents, remarks }
+    let (previous, blobs) = (previous.as_deref(), volume.index.count_blobs());
+    Shown { file, id, previous, made, node, bytes, spaces, agents, blobs, remarks }
 }
 
 fn name_of(volume: &Volume) -> String {
@@ -456,7 +461,7 @@ impl Restore {
             out.json(&restored)?;
             return Ok(verdict_on(&index));
         }
-        let RestoredNode { node, data, made, spaces, agents, held, .. } = &restored;
+        let RestoredNode { node, data, made, spaces, agents, held, tunnels, .. } = &restored;
         let spaces = spaces.iter().map(|space| format!("{} at index {}", space.name, space.index));
         let spaces = spaces.collect::<Vec<_>>().join(", ");
         out.line(format_args!("{node} is as of {made}: {spaces}"))?;
@@ -468,6 +473,12 @@ impl Restore {
                 "agents that do not start, since they reach outside of the node, were not detached or were not wanted: {}; see \
                  --agents, or `synod run` them",
                 held.join(", ")
+            ))?;
+        }
+        if !tunnels.is_empty() {
+            let names = tunnels.join(", ");
+            out.line(format_args!(
+                "tunnels that are off until `synod tunnel change NAME --on`: {names}"
             ))?;
         }
         out.line(format_args!("start it with: synod up --no-mdns --data {data}"))?;

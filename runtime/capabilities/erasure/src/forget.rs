@@ -2,6 +2,7 @@
 
 use super::blobs::Blobs;
 use super::letters::Letters;
+use super::pending;
 use super::presence::{has_private, is_forgotten_in_log, is_present};
 use super::unsealed::{Plain, is_blank_before, is_of_erasure};
 use super::users;
@@ -9,7 +10,7 @@ use bytes::Bytes;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use synod_api::{Code, ErrorBody, Forgotten, Unsealed, error, stopping};
+use synod_api::{Code, ErrorBody, ForgetRequest, Forgotten, Unsealed, error, stopping};
 use synod_capability::{Host, read_text};
 use synod_core::apply::State;
 use synod_core::command::Op;
@@ -34,9 +35,9 @@ const MAX_ATTEMPTS: usize = 100;
 pub(crate) async fn forget(
     host: &dyn Host,
     space: &Space,
-    text: &str,
-    force: bool,
+    request: &ForgetRequest,
 ) -> Result<Forgotten, ErrorBody> {
+    let (text, force) = (&*request.subject, request.force);
     if space.voters().check_unrestricted().is_err() {
         let text = "nothing was forgotten, since this node has joined with a restricted ticket: run `synod forget` on \
                     a voter";
@@ -92,6 +93,10 @@ pub(crate) async fn forget(
     if !is_known && !force {
         return Err(unknown(&plain.term, space));
     }
+    let workflows = match is_sealed && !request.abandon {
+        true => pending::settle(host, space, &subjects, id).await?,
+        false => 0,
+    };
     let as_subject = has_subjects.then_some((&plain.bytes, is_sealed));
     let as_user = user.as_ref().map(|it| (&it.subject, it.calls > 0));
     let (mut ids, mut spent) = (Vec::new(), Vec::new());
@@ -137,6 +142,7 @@ pub(crate) async fn forget(
         index,
         facts,
         letters,
+        workflows,
         blobs: blobs.count_unnamed(space).await?,
         calls: user.map_or(0, |user| user.calls),
         sealed_since,

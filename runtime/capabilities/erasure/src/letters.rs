@@ -4,7 +4,7 @@ use super::unsealed::{Plain, content};
 use std::collections::BTreeMap;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::{Outcome, State};
-use synod_core::command::Command;
+use synod_core::command::{Command, MAX_LETTERS};
 use synod_core::kb::Position;
 use synod_core::subject::{Opened, Subjects};
 use synod_space::{Ended, Space};
@@ -39,7 +39,10 @@ impl Letters {
 
     /// Drops those that are about the subject. Returns how many there were.
     pub(crate) async fn drop_from(&self, space: &Space) -> Result<u64, ErrorBody> {
-        for (agent, positions) in self.about.clone() {
+        let chunks = self.about.iter().flat_map(|(agent, all)| {
+            all.chunks(MAX_LETTERS).map(|some| (agent.clone(), some.to_vec()))
+        });
+        for (agent, positions) in chunks.collect::<Vec<_>>() {
             let ended = space.commit(&Command::DropLetters { agent, positions }).await;
             if !matches!(ended, Some(Ended::Applied(Outcome::Committed(_)))) {
                 let text = "the subject's key is destroyed, but its dead letters may remain: \

@@ -5,6 +5,7 @@ mod blobs;
 mod forget;
 mod letters;
 mod part;
+mod pending;
 mod presence;
 mod routes;
 mod unsealed;

@@ -16,6 +16,7 @@ async fn forget_subject(
     State(host): State<Arc<dyn Host>>,
     JsonInSpace(request): JsonInSpace<ForgetRequest>,
 ) -> Result<Json<Forgotten>, ApiError> {
-    let space = request.space.map_or_else(|| host.default_space(), |name| host.space(&name))?;
-    Ok(Json(forget(&*host, &space, &request.subject, request.force).await?))
+    let space =
+        request.space.as_ref().map_or_else(|| host.default_space(), |name| host.space(name))?;
+    Ok(Json(forget(&*host, &space, &request).await?))
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::Unsealed;
 use synod_core::blobs::ERASED;
-use synod_core::command::{Command, KeptAnswer, Op, Origin};
+use synod_core::command::{Command, KeptAnswer, LetterNote, Op, Origin};
 use synod_core::kb::Indicator;
 use synod_core::subject::{DECLARED, Declared, FORGOTTEN, KEYS, TIED};
 use synod_store::past::{At, Past, PastError};
@@ -188,7 +188,10 @@ fn terms_of(command: &Bytes) -> Vec<(&'static str, Bytes)> {
             let written = transaction.ops.into_iter().filter_map(|op| match op {
                 Op::Assert { fact, .. } => Some(("fact", fact)),
                 Op::Emit { event } => Some(("event", event)),
-                Op::Note { note } => Some(("record", note)),
+                Op::Note { note } => Some(match LetterNote::decode(&note) {
+                    Some(letter) => ("letter", Bytes::copy_from_slice(content(&letter.event))),
+                    None => ("record", note),
+                }),
                 Op::Retract { .. } => None,
             });
             let recorded = match transaction.origin {

@@ -23,6 +23,9 @@ pub(super) const FORGET: Verb = Verb {
 /// If a user of that name has written to the space, it also erases the name and the recorded inputs from those calls.
 /// That needs no declaration.
 ///
+/// The subject's workflows are cancelled first, so that their compensations run. Nothing is forgotten while other work of
+/// the subject is pending that would be lost, such as an event that an agent has not handled.
+///
 /// A subject that this node knows nothing of is an error, since it may be misspelt.
 #[derive(Debug, Args)]
 struct Forget {
@@ -31,6 +34,9 @@ struct Forget {
     /// Destroy the key even if this node knows nothing of the subject, for data in backups or other members' logs
     #[arg(long, env = "SYNOD_FORGET_FORCE", hide_env = true, value_parser = units::switch())]
     force: bool,
+    /// Erase the subject's pending work too, without running it or its compensations
+    #[arg(long, env = "SYNOD_FORGET_ABANDON", hide_env = true, value_parser = units::switch())]
+    abandon: bool,
     /// Space to use [default: see `synod space default`]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
@@ -39,7 +45,8 @@ struct Forget {
 impl Forget {
     async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let client = global.client()?;
-        let request = ForgetRequest { subject: self.subject, space: self.space, force: self.force };
+        let Self { subject, force, abandon, space } = self;
+        let request = ForgetRequest { subject, space, force, abandon };
         let forgotten = client.post("/v1/forget", &request).await;
         let forgotten: Forgotten = forgotten.map_err(|error| error.in_text(&request.subject))?;
         let facts: u64 = forgotten.facts.values().sum();
@@ -73,6 +80,12 @@ impl Forget {
             "{} is forgotten at index {index}: {facts} facts{of}{letters}{blobs}{calls}",
             request.subject
         ))?;
+        if forgotten.workflows > 0 {
+            say(format_args!(
+                "synod: {} of its workflows were cancelled first",
+                forgotten.workflows
+            ));
+        }
         for AgentBehind { agent, lag } in &forgotten.behind {
             say(format_args!(
                 "synod: {agent} has not handled the last {lag} commands: it passes over sealed events about the subject among \

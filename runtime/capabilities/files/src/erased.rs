@@ -1,10 +1,10 @@
 //! Removing the blobs of forgotten subjects, whatever their space's retention.
 
 use crate::files::Files;
-use crate::store::Storing;
-use crate::sweep::named;
+use crate::named::named;
+use crate::store::{Cursor, Storing};
 use crate::types::{Audience, Hash, Kind, Offer};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_api::ErrorBody;
@@ -40,22 +40,34 @@ fn judge(stored: Option<Storing>, erased_at: u64) -> Fate {
 
 /// Follows the erasures of all spaces, from the node's start on.
 pub(crate) async fn run(files: Weak<Files>, host: Arc<dyn Host>) {
-    let mut done = BTreeMap::<[u8; 32], (Progress, Instant)>::new();
+    let mut done = BTreeMap::<[u8; 32], (Progress, Cursor, Instant)>::new();
     while let Some(files) = files.upgrade() {
-        done.retain(|_, (_, at)| at.elapsed() < AGAIN);
+        done.retain(|_, (.., at)| at.elapsed() < AGAIN);
         let spaces = if files.store.is_used() { host.spaces() } else { Vec::new() };
         for space in spaces.into_iter().filter(|it| it.subjects().is_used()) {
             let destroyed = space.subjects().destroyed();
             let erasures = space.read_state(|state| count_erasures(state.kb())).await.unwrap_or(0);
             let progress = (destroyed, erasures);
-            if erasures == 0 || done.get(&space.id()).is_some_and(|it| it.0 == progress) {
+            if erasures == 0 {
                 continue;
             }
-            let removed = remove(&files, &space).await.inspect_err(|e| {
+            // A copy may arrive after its erasure. Until the next one, only what has arrived is looked at.
+            let (after, at) = match done.get(&space.id()) {
+                Some(&(then, after, at)) if then == progress => (after, at),
+                _ => (Cursor::default(), Instant::now()),
+            };
+            let id = Hash(space.id());
+            let arrived = files.in_store(move |store| Ok(store.arrivals(id, after, usize::MAX)));
+            let Ok((arrived, cursor)) = arrived.await else { continue };
+            let among = (after != Cursor::default()).then(|| BTreeSet::from_iter(arrived));
+            if among.as_ref().is_some_and(BTreeSet::is_empty) {
+                continue;
+            }
+            let removed = remove(&files, &space, among).await.inspect_err(|e| {
                 tracing::error!("a blob of a forgotten subject is still there: {e}");
             });
             if removed.unwrap_or(true) {
-                done.insert(space.id(), (progress, Instant::now()));
+                done.insert(space.id(), (progress, cursor, at));
             }
         }
         drop(files);
@@ -64,11 +76,19 @@ pub(crate) async fn run(files: Weak<Files>, host: Arc<dyn Host>) {
 }
 
 /// Removes the erased blobs of a space that no fact names. Returns false if that has to be tried again soon.
-async fn remove(files: &Files, space: &Space) -> Result<bool, ErrorBody> {
+async fn remove(
+    files: &Files,
+    space: &Space,
+    among: Option<BTreeSet<Hash>>,
+) -> Result<bool, ErrorBody> {
     let kb = space.read_state(|state| state.kb().clone()).await;
     let Some(kb) = kb.filter(|_| space.subjects().has_keys()) else { return Ok(false) };
     let audience = Audience::Space(Hash(space.id()));
-    let is_blob = move |offer: &Offer| offer.kind == Kind::Blob && offer.audience == audience;
+    let is_blob = move |offer: &Offer| {
+        offer.kind == Kind::Blob
+            && offer.audience == audience
+            && among.as_ref().is_none_or(|among| among.contains(&offer.hash))
+    };
     let held = files.in_store(move |store| Ok(store.select(None, usize::MAX, is_blob))).await?;
     let (hashes, subjects) =
         (held.iter().map(|it| it.offer.hash.0).collect(), space.subjects().get());
@@ -84,8 +104,10 @@ async fn remove(files: &Files, space: &Space) -> Result<bool, ErrorBody> {
     let hashes = erased.keys().copied().map(Hash).collect();
     let Some((_, named)) = named(space.clone(), hashes).await else { return Ok(false) };
     erased.retain(|hash, _| !named.contains(&Hash(*hash)));
+    // The fact of a blob that is being copied may be on its way.
+    let mut is_done =
+        erased.extract_if(.., |it, _| files.jobs.is_under_way(Hash(*it))).count() == 0;
     let removed = files.in_store(move |store| {
-        let mut is_done = true;
         for offer in held.iter().map(|it| &it.offer) {
             let Some(erased_at) = erased.get(&offer.hash.0) else { continue };
             store.remove_if(offer, |stored| {

@@ -1,8 +1,10 @@
 //! The files of a running node. What it does with them is in the modules below.
 
 pub(crate) mod blobs;
+pub(crate) mod copies;
 pub(crate) mod fetch;
 pub(crate) mod find;
+pub(crate) mod predicates;
 mod serve;
 mod share;
 
@@ -10,6 +12,7 @@ use crate::locks::Locks;
 use crate::metrics::Counters;
 use crate::store::Store;
 use blobs::BlobFetches;
+use copies::Keepers;
 use fetch::Jobs;
 use parking_lot::Mutex;
 use serve::Server;
@@ -17,7 +20,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 use synod_api::ErrorBody;
-use synod_capability::blocking;
+use synod_capability::{Host, blocking};
 use synod_net::Net;
 
 /// The files of a node.
@@ -29,6 +32,8 @@ pub(crate) struct Files {
     /// Held by whoever writes the pieces of a hash.
     pub(crate) writers: Locks,
     blob_fetches: BlobFetches,
+    pub(crate) keepers: Keepers,
+    pub(crate) host: OnceLock<Arc<dyn Host>>,
     pub(crate) net: Mutex<Weak<Net>>,
     /// When the node came to the network.
     pub(crate) joined_at: OnceLock<Instant>,
@@ -43,6 +48,8 @@ impl Files {
             jobs: Jobs::default(),
             writers: Locks::default(),
             blob_fetches: BlobFetches::default(),
+            keepers: Keepers::default(),
+            host: OnceLock::new(),
             net: Mutex::default(),
             joined_at: OnceLock::new(),
         }

@@ -4,6 +4,7 @@
 //! what it shares or has fetched in its `store`, and `serve`s it to the audience that it was given to (`access`).
 //! `find` asks who has a file, and `fetch` gets its pieces from several of them at once, by one protocol ([`wire`]).
 //! A folder is a [`manifest`] of files. A blob is a file without a name that stays while a fact has its hash (`sweep`).
+//! Each member of its space keeps a copy (`files::copies`).
 
 mod access;
 mod choice;
@@ -15,6 +16,7 @@ mod files;
 mod locks;
 pub mod manifest;
 mod metrics;
+mod named;
 mod names;
 mod pace;
 mod part;

@@ -1,6 +1,6 @@
 //! The registration with the node.
 
-use crate::files::{Files, blobs, find};
+use crate::files::{Files, copies, find, predicates};
 use crate::types::{Audience, Offer};
 use crate::{cli, erased, routes, sweep, wire};
 use futures_util::future::BoxFuture;
@@ -9,8 +9,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 use synod_api::ErrorBody;
 use synod_bridge::{PeerId, Stream};
-use synod_capability::{Call, Capability, Checks, Host, Metrics, Part, Routes, Settings, Tab};
+use synod_capability::{
+    Call, Capability, Checks, Copies, Host, Metrics, Part, Routes, Settings, Tab,
+};
 use synod_net::{Net, Record, Service, Serving};
+use synod_space::Space;
 use synod_term::Term;
 
 /// Files, for the node's list of capabilities.
@@ -28,10 +31,19 @@ impl Service for Files {
     }
 
     fn protocols(&self) -> &'static [&'static str] {
-        &[wire::STREAM]
+        &[wire::STREAM, copies::STREAM]
     }
 
-    fn serve(self: Arc<Self>, net: Arc<Net>, peer: PeerId, _: &str, stream: Stream) -> Serving {
+    fn serve(
+        self: Arc<Self>,
+        net: Arc<Net>,
+        peer: PeerId,
+        protocol: &str,
+        stream: Stream,
+    ) -> Serving {
+        if protocol == copies::STREAM {
+            return Box::pin(copies::answer(self, net, peer, stream));
+        }
         Box::pin(
             async move { self.server.answer(&self.store, &self.counters, net, peer, stream).await },
         )
@@ -46,7 +58,7 @@ impl Service for Files {
 
 impl Part for Files {
     fn configure(&self, _: &Settings) -> Result<(), ErrorBody> {
-        self.store.load()
+        self.store.load().map(|()| self.store.take_all_restored())
     }
 
     fn needs_network(&self) -> bool {
@@ -62,6 +74,8 @@ impl Part for Files {
             {
                 self.store.room.min_free.store(info.min_free_bytes, Relaxed);
             }
+            self.host.get_or_init(|| Arc::clone(&host));
+            tokio::spawn(copies::run(Arc::downgrade(&self), Arc::clone(&host)));
             tokio::spawn(erased::run(Arc::downgrade(&self), Arc::clone(&host)));
             tokio::spawn(sweep::run(Arc::downgrade(&self), host));
         })
@@ -81,7 +95,7 @@ impl Part for Files {
     }
 
     fn predicates(&self) -> &'static [&'static str] {
-        blobs::PREDICATES
+        predicates::NAMES
     }
 
     fn solve(
@@ -89,7 +103,20 @@ impl Part for Files {
         host: Arc<dyn Host>,
         call: Call,
     ) -> BoxFuture<'static, Result<Term, ErrorBody>> {
-        Box::pin(self.solve_blob(host, call))
+        Box::pin(predicates::solve(self, host, call))
+    }
+
+    fn complete(
+        self: Arc<Self>,
+        host: Arc<dyn Host>,
+        space: Space,
+        wanted: Copies,
+    ) -> BoxFuture<'static, Result<(), ErrorBody>> {
+        Box::pin(async move { copies::complete(&self, &host, &space, wanted).await })
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.keepers.warnings()
     }
 
     fn write_metrics(&self, metrics: &mut Metrics) {

@@ -5,9 +5,9 @@ use crate::describe::describer;
 use crate::files::Files;
 use crate::files::fetch::Job;
 use crate::files::find::Search;
+use crate::named::named;
 use crate::names::MAX_NAME_BYTES;
 use crate::pace::MIN_RATE;
-use crate::sweep;
 use crate::types::{
     Audience, AudienceName, Fetched, Fetching, FileInfo, FileRequest, Hash, Limits, LimitsChange,
     LimitsInfo, Offer, Removal, Searched, ShareQuery, Wanted,
@@ -299,7 +299,7 @@ async fn first_named(
     if freed.is_empty() {
         return Ok(None);
     }
-    Ok(sweep::named(space, freed).await.and_then(|(_, mut named)| named.pop_first()))
+    Ok(named(space, freed).await.and_then(|(_, mut named)| named.pop_first()))
 }
 
 async fn limits(State((files, _)): State<Node>) -> Json<LimitsInfo> {

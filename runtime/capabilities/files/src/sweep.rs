@@ -1,6 +1,7 @@
 //! Removing the blobs that no fact has named for as long as their space keeps its past.
 
 use crate::files::Files;
+use crate::named::named;
 use crate::store::Unnamed;
 use crate::types::{Audience, Hash, Kind, Offer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,9 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::ErrorBody;
 use synod_api::clock::unix_time;
-use synod_capability::{Host, blocking};
-use synod_core::apply::State;
-use synod_core::blobs;
+use synod_capability::Host;
 use synod_core::retention::{MIN_AGE, Retention};
 use synod_space::Space;
 use synod_store::folder::genesis_id;
@@ -64,7 +63,9 @@ async fn sweep(files: &Files, host: &dyn Host) -> Result<(), ErrorBody> {
             blobs.entry(id).or_default().push(held.offer);
         }
     }
-    for (id, blobs) in blobs {
+    for (id, mut blobs) in blobs {
+        // A fact follows a blob only when that has been copied.
+        blobs.retain(|blob| !files.jobs.is_under_way(blob.hash));
         let since = unix_time().as_secs();
         let found = match host.spaces().into_iter().find(|space| space.id() == id.0) {
             Some(space) => match space.sure_time() {
@@ -106,17 +107,6 @@ async fn survey(space: Space, blobs: &[Offer], since: u64) -> Option<(Standing, 
     let first = space.info().await?.first;
     let (index, named) = named(space, blobs.iter().map(|blob| blob.hash).collect()).await?;
     Some((Standing { now: Unnamed { since, index }, retention, first }, named))
-}
-
-/// Returns the index of a space on this node, and which of these hashes its facts have there.
-pub(crate) async fn named(space: Space, hashes: BTreeSet<Hash>) -> Option<(u64, BTreeSet<Hash>)> {
-    // In one step, or a hash that moves between facts could be missed.
-    let (index, kb) = space.read_state(|state: &State| (state.index(), state.kb().clone())).await?;
-    let named = blocking(move || {
-        let among = hashes.into_iter().map(|hash| hash.0).collect();
-        Ok(blobs::named(&kb, &space.subjects().get(), &among).into_iter().map(Hash).collect())
-    });
-    Some((index, named.await.ok()?))
 }
 
 #[cfg(test)]

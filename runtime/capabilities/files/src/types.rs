@@ -98,6 +98,13 @@ pub struct Offer {
     pub private: bool,
 }
 
+impl Offer {
+    pub(crate) fn of_blob(space: Hash, hash: Hash, size: u64) -> Self {
+        let (audience, name) = (Audience::Space(space), String::new());
+        Self { hash, audience, kind: Kind::Blob, name, size, total: size, private: false }
+    }
+}
+
 /// What is looked for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -59,12 +59,23 @@ impl Tunnels {
             file.bind(&change.options, &**host, true);
         }
         let is_open = self.table.lock().get(name).is_some_and(|it| it.open.is_ok());
-        if is_open && request == old && file == before {
+        if change.on {
+            file.off.remove(name);
+        }
+        let stays_off = file.off.contains(name);
+        if (is_open || stays_off) && request == old && file == before {
             drop(changing);
             return self.settled(net, name).await;
         }
         file.tunnels.retain(|it| it.name != *name);
         self.prepare(net, host, (&mut request, false), &mut file)?;
+        if stays_off {
+            file.tunnels.push(request.clone());
+            self.store.write(&file)?;
+            self.table.insert(Running::switched_off(request));
+            drop(changing);
+            return self.settled(net, name).await;
+        }
         let target = |file: &File, of: &TunnelRequest| {
             (file.space(name, of.order.as_ref()), of.site.clone())
         };
@@ -81,6 +92,7 @@ impl Tunnels {
         let opened = self.install(net, host, &request, file, kept).await;
         let (running, failure) = match opened {
             Ok(open) => (Running { request, open: Ok(open) }, None),
+            Err(why) if before.off.contains(name) => (Running::switched_off(old), Some(why)),
             Err(why) => {
                 before.next_boot();
                 let open =
@@ -92,7 +104,9 @@ impl Tunnels {
             }
         };
         self.table.insert(running);
-        self.open_later(net, host, name);
+        if !before.off.contains(name) {
+            self.open_later(net, host, name);
+        }
         drop(changing);
         let mut info = self.settled(net, name).await?;
         info.remarks.extend(remarks);

@@ -24,6 +24,9 @@ pub(super) struct File {
     /// The names of those that have mirrored without being told to.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) mirrored: BTreeSet<String>,
+    /// The names of those that a restore has switched off, since the node of the backup may still run them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) off: BTreeSet<String>,
     /// For each tunnel, the ids of the spaces that its options name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     spaces: BTreeMap<String, BTreeMap<String, String>>,
@@ -59,9 +62,15 @@ impl File {
         Some(BoundSpace { name, id })
     }
 
+    /// The tunnels that are not switched off.
+    pub(super) fn on(&self) -> Vec<TunnelRequest> {
+        self.tunnels.iter().filter(|it| !self.off.contains(&it.name)).cloned().collect()
+    }
+
     /// Removes a tunnel, and returns its options.
     pub(super) fn remove(&mut self, name: &str) -> Option<TunnelRequest> {
         self.mirrored.remove(name);
+        self.off.remove(name);
         self.spaces.remove(name);
         self.tunnels.extract_if(.., |it| it.name == name).last()
     }
@@ -78,9 +87,9 @@ impl Store {
         Self { path: root.join("tunnels.json") }
     }
 
-    /// Whether tunnels are configured.
+    /// Whether tunnels are configured and switched on.
     pub(super) fn has_tunnels(&self) -> bool {
-        self.read().is_ok_and(|file| !file.tunnels.is_empty())
+        self.read().is_ok_and(|file| !file.on().is_empty())
     }
 
     pub(super) fn read(&self) -> Result<File, ErrorBody> {

@@ -18,7 +18,7 @@ impl KeyArgs {
     pub(super) async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
         // The list of tunnels is for all who may read. Only the answers to administrators have the key.
         let options = TunnelRequest { name: self.name, ..TunnelRequest::default() };
-        let nothing = TunnelChange { options, how: How::Add };
+        let nothing = TunnelChange { options, how: How::Add, on: false };
         let info: TunnelInfo =
             client.post("/v1/tunnels/change", &nothing).await.map_err(CallError::or_no)?;
         let Some(command) = command(&info) else {

@@ -116,6 +116,17 @@ struct Running {
     open: Result<Open, String>,
 }
 
+impl Running {
+    fn switched_off(request: TunnelRequest) -> Self {
+        let why = format!(
+            "it is switched off since the restore: once the node of the backup no longer runs it, `synod tunnel change {} \
+             --on`",
+            request.name
+        );
+        Self { request, open: Err(why) }
+    }
+}
+
 struct Open {
     shared: Arc<Shared>,
     /// Its part of this host, unless it serves LANs.
@@ -218,7 +229,7 @@ impl Tunnels {
             Ok(file) => file,
             Err(e) => return tracing::error!("cannot open any tunnel: {}", e.message),
         };
-        for request in &file.tunnels.clone() {
+        for request in &file.on() {
             let open =
                 self.opener.reopen(net, host, request, &file, None).await.map_err(|e| e.message);
             if let Err(why) = &open {
@@ -243,7 +254,7 @@ impl Tunnels {
             let running = self.table.lock();
             running.values().filter(|it| it.open.is_ok()).map(|it| it.request.clone()).collect()
         } else {
-            self.store.read().map(|file| file.tunnels).unwrap_or_default()
+            self.store.read().map(|file| file.on()).unwrap_or_default()
         };
         let has_ipv6 = requests.iter().flat_map(|request| &request.groups).any(IpAddr::is_ipv6);
         let names = requests.iter().map(|request| request.name.clone());

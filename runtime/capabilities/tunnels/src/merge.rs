@@ -5,7 +5,7 @@ use crate::presets::PRESETS;
 use crate::request::check_access;
 use crate::types::{How, TunnelChange, TunnelRequest};
 use std::fmt::Display;
-use synod_api::ErrorBody;
+use synod_api::{Code, ErrorBody, error};
 
 /// Returns the options that a change makes of the present ones.
 pub(super) fn merged(
@@ -47,6 +47,14 @@ pub(super) fn merged(
             Some(known) => known.clone_from(rule),
             None => new.rules.push(rule.clone()),
         }
+    }
+    if change.how == How::Check && new != *old {
+        let text = format!(
+            "the tunnel {0} is set up already, with other options, and stays as it is: `synod tunnel \
+             change {0}` changes them",
+            old.name
+        );
+        return Err(error(Code::Exists, text));
     }
     if is_removal {
         check_removal(old, given, &new)?;
@@ -188,7 +196,7 @@ mod tests {
     fn only_open_opens_a_tunnel() {
         let key = "a".repeat(32);
         let after = |old: Value, how, given: Value| {
-            let change = TunnelChange { options: request(given), how };
+            let change = TunnelChange { options: request(given), how, on: false };
             let mut new = merged(&request(old), &change).unwrap();
             crate::request::close_by_default(&mut new).unwrap();
             new
@@ -217,7 +225,7 @@ mod tests {
             "lans": ["eth0"], "rules": [{"device": "10.0.0.31", "exclude": true}],
         });
         let after = |how, given| {
-            merged(&request(old.clone()), &TunnelChange { options: request(given), how })
+            merged(&request(old.clone()), &TunnelChange { options: request(given), how, on: false })
         };
         for (how, given, changed) in [
             (

@@ -1,7 +1,7 @@
 //! The registration of the tunnels with the node.
 
 use super::table::Table;
-use super::{Tunnels, agents, doctor, metrics, origins, routes, verbs};
+use super::{Running, Tunnels, agents, doctor, metrics, origins, routes, verbs};
 use futures_util::future::BoxFuture;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, Weak};
@@ -30,8 +30,12 @@ impl Part for Tunnels {
                 courier.deliver_to(Arc::<Table>::downgrade(&self.table));
             }
             self.host.get_or_init(|| Arc::clone(&host));
-            if let Err(e) = self.store.read() {
-                tracing::error!("cannot open any tunnel: {}", e.message);
+            match self.store.read() {
+                Ok(file) => {
+                    let off = file.tunnels.into_iter().filter(|it| file.off.contains(&it.name));
+                    off.for_each(|request| self.table.insert(Running::switched_off(request)));
+                }
+                Err(e) => tracing::error!("cannot open any tunnel: {}", e.message),
             }
             if self.store.has_tunnels()
                 && let Ok(net) = host.net().await

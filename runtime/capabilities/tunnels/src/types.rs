@@ -105,6 +105,9 @@ pub struct TunnelChange {
     /// How they change.
     #[serde(default)]
     pub how: How,
+    /// Whether to switch on a tunnel that a restore has switched off.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on: bool,
 }
 
 /// How options change.
@@ -119,6 +122,8 @@ pub enum How {
     Replace,
     /// The items of lists are removed, and the other options return to their defaults.
     Remove,
+    /// No option changes: the request is refused unless the tunnel has these already.
+    Check,
 }
 
 /// The state of a tunnel.

@@ -254,6 +254,9 @@ struct Change {
     /// Take the given options away
     #[arg(long, env = "SYNOD_TUNNEL_REMOVE", hide_env = true, value_parser = units::switch())]
     remove: bool,
+    /// Switch on a tunnel that a restore has switched off
+    #[arg(long, env = "SYNOD_TUNNEL_ON", hide_env = true, value_parser = units::switch())]
+    on: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -295,10 +298,10 @@ impl Tunnel {
     async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let client = global.client()?;
         match self {
-            Self::Add(add) => add.run(&client, global, None).await,
+            Self::Add(add) => add.run(&client, global, None, false).await,
             Self::Change(change) => {
                 let how = if change.remove { How::Remove } else { How::Add };
-                change.options.run(&client, global, Some(how)).await
+                change.options.run(&client, global, Some(how), change.on).await
             }
             Self::Key(key) => key.run(&client, global).await,
             Self::Scan(scan) => scan.run(&client, global).await,
@@ -343,6 +346,7 @@ impl Add {
         client: &Client,
         global: &Global,
         how: Option<How>,
+        on: bool,
     ) -> Result<Verdict, Failure> {
         let widened: Vec<String> = self.group.iter().filter_map(Range::remark).collect();
         let options = self.request();
@@ -353,14 +357,17 @@ impl Add {
         let info: TunnelInfo = match how {
             None => client.post("/v1/tunnels", &options).await?,
             Some(_)
-                if options
-                    == TunnelRequest { name: options.name.clone(), ..Default::default() } =>
+                if !on
+                    && options
+                        == TunnelRequest { name: options.name.clone(), ..Default::default() } =>
             {
                 return Err(Failure::error(
                     "give the options to change; to return one to its default, give its present value with --remove",
                 ));
             }
-            Some(how) => client.post("/v1/tunnels/change", &TunnelChange { options, how }).await?,
+            Some(how) => {
+                client.post("/v1/tunnels/change", &TunnelChange { options, how, on }).await?
+            }
         };
         let mut out = global.out();
         if out.is_json() {
@@ -372,6 +379,7 @@ impl Add {
             let lans: Vec<_> =
                 info.lans.iter().map(|lan| format!("{} ({})", lan.interface, lan.role)).collect();
             match lans.is_empty() {
+                true if info.capture == "none" => {}
                 true => out.line(format_args!(
                     "tunnel {} captures by {}{into}",
                     info.name, info.capture

@@ -17,13 +17,13 @@ export function eventForm(api, { route, space }, event) {
   return form('Send', inputs, async (values) => {
     const { args, bindings } = bound(inputs, values);
     const options = { space, bindings, wait: { agent: route, timeout_ms: WAIT } };
-    /** @type {{index: number, warning?: string, reply: {status: string, text: string}}} */
-    const { index, warning, reply } = await writeOnce(api, 'event', space, (client) => client.broadcast(compound(atom(name), args), options))
+    /** @type {{index: number, reply: {status: string, text: string}}} */
+    const { index, reply } = await writeOnce(api, 'event', space, (client) => client.broadcast(compound(atom(name), args), options))
       // Whatever its handler has done, the event is in the log.
       .catch((why) => (why.code === 'event' ? why : Promise.reject(why)));
-    const told = [`Sent · at index ${number(index)}`, reply.status === 'handled' ? 'handled' : `${reply.status}: ${reply.text}`, warning];
-    const text = told.filter(Boolean).join(' · ');
-    if (warning || !['handled', 'replied'].includes(reply.status)) throw new Error(text);
+    const told = [`Sent · at index ${number(index)}`, reply.status === 'handled' ? 'handled' : `${reply.status}: ${reply.text}`];
+    const text = told.join(' · ');
+    if (!['handled', 'replied'].includes(reply.status)) throw new Error(text);
     return text;
   });
 }

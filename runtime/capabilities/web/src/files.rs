@@ -47,6 +47,7 @@ pub(crate) const MODULES: &[(&str, &str)] = &[
     module!("gossip.js"),
     module!("synod.js"),
     module!("synod/errors.js"),
+    module!("synod/facts.js"),
     module!("synod/goals.js"),
     module!("synod/http.js"),
     module!("synod/identity.js"),

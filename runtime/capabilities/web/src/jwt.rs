@@ -1,7 +1,7 @@
 //! Users, whom an issuer vouches for by JSON Web Tokens (RFC 7519).
 
 use super::jwt_keys::{Keys, Source, read_secret};
-use super::jwt_signature::Unverified;
+use super::jwt_signature::{Claims, Unverified};
 use jsonwebtoken::{EncodingKey, Header, encode, get_current_timestamp};
 use serde_json::{Map, Value, json};
 use std::path::Path;
@@ -75,7 +75,7 @@ impl Issuer {
         for is_second in [false, true] {
             let keys = self.keys.get(is_second).await?;
             if let Some(claims) = keys.iter().find_map(|key| token.claims_signed_by(key)) {
-                return self.user_of(Value::Object(claims.clone())).map_err(|why| refused(&why));
+                return self.user_of(claims).map_err(|why| refused(&why));
             }
         }
         let algorithm = token.algorithm();
@@ -83,8 +83,8 @@ impl Issuer {
     }
 
     /// Checks the claims of a signed token (RFC 7519, section 4.1). The error says why the token is refused.
-    fn user_of(&self, claims: Value) -> Result<User, String> {
-        let now = get_current_timestamp();
+    fn user_of(&self, Claims { values, text }: &Claims) -> Result<User, String> {
+        let (now, claims) = (get_current_timestamp(), Value::Object(values.clone()));
         let until = claims["exp"].as_f64().ok_or("its exp claim is missing or invalid")? as u64;
         let from = match &claims["nbf"] {
             Value::Null => 0,
@@ -107,7 +107,7 @@ impl Issuer {
         } else if name.is_empty() {
             Err("its sub is empty".to_owned())
         } else {
-            Ok(User { name: name.to_owned(), claims: claims.to_string(), until })
+            Ok(User { name: name.to_owned(), claims: text.clone(), until })
         }
     }
 

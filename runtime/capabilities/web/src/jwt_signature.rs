@@ -5,7 +5,9 @@ use data_encoding::BASE64URL_NOPAD;
 use jsonwebtoken::{Algorithm, AlgorithmFamily, DecodingKey, crypto};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 
 /// An algorithm for signatures.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,11 +49,25 @@ struct Header {
     crit: Option<Value>,
 }
 
+/// The claims of a token.
+pub(crate) struct Claims {
+    pub(crate) values: Map<String, Value>,
+    /// As JSON for programs, in which large integers are not rounded.
+    pub(crate) text: String,
+}
+
+impl Claims {
+    fn read(part: &str) -> Option<Self> {
+        let exact: BTreeMap<String, Box<RawValue>> = json_of(part)?;
+        Some(Self { values: json_of(part)?, text: serde_json::to_string(&exact).ok()? })
+    }
+}
+
 /// A token whose signature has not been checked.
 pub(crate) struct Unverified<'a> {
     header: Header,
     scheme: Scheme,
-    claims: Map<String, Value>,
+    claims: Claims,
     message: &'a str,
     signature: &'a str,
 }
@@ -63,7 +79,7 @@ impl<'a> Unverified<'a> {
         let (message, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
         let (header, claims) = message.split_once('.').ok_or(MALFORMED)?;
         let header: Header = json_of(header).ok_or(MALFORMED)?;
-        let claims = json_of(claims).filter(|_| !signature.is_empty()).ok_or(MALFORMED)?;
+        let claims = Claims::read(claims).filter(|_| !signature.is_empty()).ok_or(MALFORMED)?;
         let scheme = Scheme::named(&header.alg)
             .ok_or_else(|| format!("its algorithm {:.20} is not supported", header.alg))?;
         if header.crit.is_some() {
@@ -77,7 +93,7 @@ impl<'a> Unverified<'a> {
     }
 
     /// Returns the claims if this key has signed them.
-    pub(crate) fn claims_signed_by(&self, key: &Key) -> Option<&Map<String, Value>> {
+    pub(crate) fn claims_signed_by(&self, key: &Key) -> Option<&Claims> {
         let ids = key.id.as_ref().zip(self.header.kid.as_ref());
         let fits = key.key.family() == self.scheme.family()
             && key.scheme.is_none_or(|own| own == self.scheme)
@@ -103,4 +119,15 @@ impl<'a> Unverified<'a> {
 
 fn json_of<T: DeserializeOwned>(part: &str) -> Option<T> {
     serde_json::from_slice(&BASE64URL_NOPAD.decode(part.as_bytes()).ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_integer_in_a_claim_stays_exact() {
+        let json = r#"{"tenant":[1180591620717411303425]}"#;
+        assert_eq!(Claims::read(&BASE64URL_NOPAD.encode(json.as_bytes())).unwrap().text, json);
+    }
 }

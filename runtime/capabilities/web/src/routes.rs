@@ -80,6 +80,7 @@ async fn sign(
         let text = format!("the node sets the claim {name} itself: leave it out");
         return Err(ApiError::new(Code::BadRequest, text));
     }
+    synod_api::check_claims(&asked.claims)?;
     let signed = blocking(move || {
         let signed = issuer.and_then(|it| {
             it.sign(&asked.user, Duration::from_millis(asked.valid_ms), asked.claims)

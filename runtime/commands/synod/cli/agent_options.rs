@@ -39,8 +39,8 @@ pub(super) struct OptionArgs {
     max_inferences: Option<u64>,
     /// Which events to keep as dead letters [default: the program's setting, or fatal]
     ///
-    /// fatal: events that crash the engine or exceed a limit. errors: also events whose handler throws or fails. See
-    /// `synod agent letters`.
+    /// fatal: events whose handler throws, crashes the engine or exceeds a limit. errors: also events whose handler fails.
+    /// See `synod agent letters`.
     #[arg(long, env = "SYNOD_LETTERS", value_name = "WHICH", hide_env = true)]
     #[arg(help_heading = "Limits and errors", hide_short_help = true)]
     letters: Option<Kept>,

@@ -13,6 +13,7 @@ pub(super) struct ClusterArgs {
     /// Form or join a cluster that replicates this space
     ///
     /// Start all replicas with the same --cluster flags. Needs --cluster-peer, --cluster-secret and --listen.
+    /// A new cluster waits until you run `synod space create SPACE` on one replica.
     #[arg(long, env = "SYNOD_CLUSTER", value_name = "SPACE", hide_env = true,
           requires_all = ["cluster_peer", "cluster_secret", "listen"])]
     #[arg(help_heading = "Cluster", hide_short_help = true)]

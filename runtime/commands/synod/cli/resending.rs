@@ -1,9 +1,11 @@
-//! `synod run --from` warns before an agent sends again what was sent for past events.
+//! `synod run --from` asks before an agent sends again what was sent for past events.
 
 use synod_api::{Code, ErrorBody, RunPlan, RunRequest};
 use synod_cli::{CallError, Client, Failure, Signals, consent, say};
 use synod_node::Node;
 use tokio::sync::oneshot;
+
+const REFUSAL: &str = "the agent was not started";
 
 /// Warns of what the agent would repeat on a running node. If `asks`, fails unless the person at the terminal agrees.
 pub(super) async fn check(client: &Client, run: &RunRequest, asks: bool) -> Result<(), Failure> {
@@ -32,15 +34,14 @@ async fn confirm(plan: Result<RunPlan, ErrorBody>, asks: bool) -> Result<(), Fai
         Err(_) => Vec::new(),
     };
     warnings.iter().for_each(|warning| say(format_args!("synod: warning: {warning}")));
-    if warnings.is_empty() || !asks || !consent::is_attended() {
+    if warnings.is_empty() || !asks {
         return Ok(());
     }
     // This process may be the node, which must go on meanwhile, and end at Ctrl-C without an answer.
     let (mut signals, (sender, answer)) = (Signals::new()?, oneshot::channel());
-    std::thread::spawn(move || sender.send(consent::agrees("Start the agent?")).is_ok());
-    let agrees = tokio::select! {
-        answer = answer => answer.unwrap_or(Ok(false))?,
-        () = signals.next() => false,
-    };
-    agrees.then_some(()).ok_or_else(|| Failure::error("the agent was not started"))
+    std::thread::spawn(move || sender.send(consent::require("Start the agent?", REFUSAL)).is_ok());
+    tokio::select! {
+        answer = answer => answer.unwrap_or_else(|_| Err(Failure::error(REFUSAL))),
+        () = signals.next() => Err(Failure::error(REFUSAL)),
+    }
 }

@@ -71,7 +71,7 @@ pub(crate) struct Run {
     /// Start a new agent with past events: from `beginning`, a log index or a time
     ///
     /// Their handlers start activities, make requests and send messages as for new events. If the program can do that,
-    /// this command warns first, and at a terminal asks whether to go on.
+    /// this command asks at a terminal. Without a terminal it starts nothing, unless you pass --yes.
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true, conflicts_with = "on")]
     #[arg(hide_short_help = true)]
     from: Option<String>,
@@ -161,9 +161,9 @@ impl Run {
             ));
         }
         if is_up && self.node.changes_access(&data) {
-            say(format_args!(
-                "synod: --private, --allow and --open have no effect, because the node is already \
-                 running: stop it first with `synod down`"
+            return Err(Failure::error(
+                "--private, --allow and --open cannot change a node that is already running: stop \
+                 it first with `synod down`",
             ));
         }
         if is_up && !self.detach {

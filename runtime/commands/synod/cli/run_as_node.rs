@@ -179,8 +179,12 @@ async fn start_on_replica(
             return None;
         }
     }
-    // A replica asks nobody, so this only warns.
-    drop(resending::check_here(&node, &request, false).await);
+    if resending::check_here(&node, &request, setup.asks).await.is_err() {
+        // The other replicas may need this one's vote, so it stays up.
+        say(format_args!("[node] the agent has not started: add --yes, or leave out --from"));
+        while !is_to_stop(foreground, CLAIM_RETRY_INTERVAL).await {}
+        return None;
+    }
     let mut reported = None;
     let name = loop {
         setup.date(&mut request);

@@ -56,8 +56,8 @@ pub(crate) enum Agent {
     /// Reload an agent's program between two events
     ///
     /// A new engine loads the program while the old engine runs, and takes over when no handler is running. No event is
-    /// lost or handled twice. Timers, watches, subscriptions and queued messages are kept. on(start) does not run
-    /// again, but on(engine) does, as in every new engine.
+    /// lost or handled twice. Timers, watches, subscriptions and queued messages are kept. on(start) runs again
+    /// only if it has changed, and on(engine) runs in every new engine.
     ///
     /// The agent starts a new epoch if the program's own text has changed, or if it declares different predicates or
     /// keys. If the program fails to load, the error names the file, line and column, and the old version keeps

@@ -145,7 +145,7 @@ pub(crate) fn say_warnings(end: &GoalEvent) {
     }
     if has_written {
         say(format_args!(
-            "synod: the goal has failed, and what it had written is kept: `synod transact` and transaction/1 write all or nothing"
+            "synod: the goal has failed, and what its transaction/1 had committed stays: `synod transact` makes the whole goal one transaction"
         ));
     }
 }

@@ -172,12 +172,7 @@ async fn send(
     });
     let sent: Broadcasted = sent.map_err(|failure| failure.in_space(request.space.as_deref()))?;
     match sent.outcome {
-        Outcome::Committed { index } => {
-            if let Some(warning) = request.warning() {
-                say(format_args!("synod: {warning}"));
-            }
-            Ok((index, sent))
-        }
+        Outcome::Committed { index } => Ok((index, sent)),
         Outcome::Refused { why } => Err(Failure::error(format!("refused: {why}"))),
         Outcome::Unknown { id } => {
             let failure =

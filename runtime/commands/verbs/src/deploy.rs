@@ -10,8 +10,8 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod_api::{
-    DeployPlan, DeployRequest, Deployed, Deployment, MemberOverview, Overview, RollbackRequest,
-    Status,
+    DeployPlan, DeployRequest, Deployed, Deployment, Hazard, MemberOverview, Overview,
+    RollbackRequest, Status,
 };
 use synod_capability::MAX_BODY_BYTES;
 use synod_cli::client::block_on;
@@ -77,6 +77,8 @@ pub(super) struct Deploy {
     #[command(flatten)]
     strict: StrictArgs,
     #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
     dry_run: DryRun,
     #[command(flatten)]
     engine: EngineArg,
@@ -98,6 +100,8 @@ enum Other {
         #[arg(id = "number", value_name = "VERSION")]
         version: Option<u64>,
         #[command(flatten)]
+        confirm: Confirm,
+        #[command(flatten)]
         dry_run: DryRun,
     },
     /// Stop a deployed agent and delete its versions
@@ -112,6 +116,18 @@ struct DryRun {
     /// Print the plan and change nothing; exit with 2 if the deployment would be refused
     #[arg(long, env = "SYNOD_DRY_RUN", hide_env = true, value_parser = units::switch())]
     dry_run: bool,
+}
+
+#[derive(Debug, Args)]
+struct Confirm {
+    /// Accept a change that is refused as a likely mistake: rename, open, overlap or arity; may be repeated
+    ///
+    /// `rename` keeps the values of a column under a new name. `open` removes the last export, so that all predicates can be
+    /// called. `overlap` starts a new agent that does work of another one. `arity` leaves facts behind under their
+    /// predicate's previous arity.
+    #[arg(long, env = "SYNOD_CONFIRM", value_name = "CHANGE", hide_env = true)]
+    #[arg(value_delimiter = ',', value_parser = hazard)]
+    confirm: Vec<Hazard>,
 }
 
 #[derive(Debug, Args)]
@@ -146,6 +162,7 @@ impl Deploy {
                     author,
                     dry_run: self.dry_run.dry_run || self.compare.is_some() || is_strict,
                     compare_ms: self.compare,
+                    confirm: self.confirm.confirm,
                 };
                 if json!(request).to_string().len() > MAX_BODY_BYTES {
                     return Err(Failure::in_file(
@@ -200,9 +217,11 @@ impl Deploy {
             Some(Other::Rollback {
                 of: Named { name, space },
                 version,
+                confirm: Confirm { confirm },
                 dry_run: DryRun { dry_run },
             }) => {
-                let request = RollbackRequest { version, space: space.space, author, dry_run };
+                let request =
+                    RollbackRequest { version, space: space.space, author, dry_run, confirm };
                 tell(
                     &client,
                     global,
@@ -226,6 +245,11 @@ impl Deploy {
             }
         }
     }
+}
+
+fn hazard(text: &str) -> Result<Hazard, String> {
+    let found = Hazard::ALL.into_iter().find(|it| it.name() == text);
+    found.ok_or_else(|| format!("give one of {}", Hazard::ALL.map(Hazard::name).join(", ")))
 }
 
 fn period(text: &str) -> Result<u64, String> {

@@ -6,7 +6,7 @@ use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, encode, units}
 
 /// List, retry or drop an agent's dead letters
 ///
-/// A dead letter is an event that the agent could not handle, such as one that crashed three engines. The list shows
+/// A dead letter is an event that the agent could not handle, such as one whose handler threw an error. The list shows
 /// the reason for each. Fix the program, reload it with `synod agent reload`, and then use --retry to call the handler
 /// again.
 ///
@@ -27,31 +27,43 @@ pub(crate) struct Letters {
     /// Apply --retry or --drop to all letters
     #[arg(long, env = "SYNOD_ALL", hide_env = true, value_parser = units::switch())]
     all: bool,
+    /// Apply --retry or --drop to the letters whose event or trigger unifies with this term, as in 'payment(_, eur)'
+    #[arg(
+        long,
+        env = "SYNOD_MATCHING",
+        value_name = "PATTERN",
+        hide_env = true,
+        conflicts_with = "all"
+    )]
+    matching: Option<String>,
 }
 
 impl Letters {
     /// Returns the arguments that print all letters of an agent.
     pub(crate) fn of(name: &str) -> Self {
-        Self { name: name.to_owned(), retry: None, drop: None, all: false }
+        Self { name: name.to_owned(), retry: None, drop: None, all: false, matching: None }
     }
 
     pub(crate) async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
-        let Self { name, retry, drop, all } = self;
+        let Self { name, retry, drop, all, matching } = self;
         let path = format!("/v1/agents/{}/letters", encode(&name));
         let mut out = global.out().for_verdict();
         match (retry, drop) {
             (Some(positions), _) => {
-                let request = letters_request("--retry", &name, positions, all)?;
+                let request = letters_request("--retry", &name, positions, all, matching)?;
                 let retried = client.post(&format!("{path}/retry"), &request).await;
                 print_retried(&mut out, retried.map_err(CallError::or_no)?)
             }
             (None, Some(positions)) => {
-                let request = letters_request("--drop", &name, positions, all)?;
+                let request = letters_request("--drop", &name, positions, all, matching)?;
                 let dropped = client.post(&format!("{path}/drop"), &request).await;
                 print(&mut out, dropped.map_err(CallError::or_no)?, |_| "dropped".to_owned())
             }
             (None, None) if all => Err(Failure::error(format!(
                 "--all needs --retry or --drop, as in: synod agent letters {name} --retry --all"
+            ))),
+            (None, None) if matching.is_some() => Err(Failure::error(format!(
+                "--matching needs --retry or --drop, as in: synod agent letters {name} --drop --matching 'junk(_)'"
             ))),
             (None, None) => {
                 let letters = client.get(&path).await.map_err(CallError::or_no)?;
@@ -70,13 +82,15 @@ fn letters_request(
     name: &str,
     positions: Vec<String>,
     all: bool,
+    matching: Option<String>,
 ) -> Result<LettersRequest, Failure> {
-    if all != positions.is_empty() {
-        let text =
-            format!("{flag} takes positions, as synod agent letters {name} prints them, or --all");
+    if (all || matching.is_some()) != positions.is_empty() {
+        let text = format!(
+            "{flag} takes positions, as synod agent letters {name} prints them, or --all, or --matching"
+        );
         return Err(Failure::error(text));
     }
-    Ok(LettersRequest { positions, all })
+    Ok(LettersRequest { positions, matching, all })
 }
 
 fn print(

@@ -30,6 +30,7 @@ mod members;
 pub mod module;
 mod no_answer;
 pub mod outcome;
+mod page;
 pub mod peer;
 mod peer_files;
 mod peer_listen;

@@ -2,8 +2,10 @@
 
 use super::space_arg::SpaceArg;
 use super::workflow::lines;
+use crate::page::Page;
 use clap::Args;
 use serde_json::json;
+use synod_api::MAX_PENDING;
 use synod_api::workflows::{MAX_LISTED, WorkflowStatus, Workflows, WorkflowsRequest};
 use synod_api::{Code, PendingEntry, PendingKind, PendingRequest};
 use synod_cli::client::block_on;
@@ -47,7 +49,7 @@ pub(crate) struct Pending {
     #[arg(long, env = "SYNOD_RUN_NOW", hide_env = true, requires = "pattern", conflicts_with_all = ["limit", "cancel", "kind", "of"],
           value_parser = units::switch())]
     run_now: bool,
-    /// Maximum number of items to print [default: 1000, and 100 workflows]
+    /// Maximum number of items to print [default: 1000 and 100 workflows at a terminal, otherwise all]
     #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
     limit: Option<u64>,
 }
@@ -65,6 +67,8 @@ impl Pending {
                 "{name} is a variable, which matches anything: write _ if that is meant, and put a name into quotes"
             )));
         }
+        // What is cancelled or run is only counted beyond a page.
+        let page = if cancel || run_now { Page::First(limit) } else { Page::of(limit, global) };
         let of_workflows = WorkflowsRequest {
             space: space.space.clone(),
             agent: agent.clone(),
@@ -73,7 +77,7 @@ impl Pending {
                 .into_iter()
                 .filter(|it| *it != WorkflowStatus::Ended)
                 .collect(),
-            limit: limit.map(|it| it.min(MAX_LISTED)),
+            limit: page.limit(MAX_LISTED).map(|it| it.min(MAX_LISTED)),
         };
         if kind.as_deref() == Some("workflow") {
             if cancel {
@@ -81,7 +85,7 @@ impl Pending {
             }
             let found = global.client()?.post("/v1/workflows", &of_workflows).await;
             let found = found.map_err(|e| e.in_text(pattern.as_deref().unwrap_or_default()))?;
-            return Ok(if print_workflows(global, &found)? || pattern.is_none() {
+            return Ok(if print_workflows(global, &found, page)? || pattern.is_none() {
                 Verdict::Yes
             } else {
                 Verdict::No
@@ -89,7 +93,13 @@ impl Pending {
         }
         let kind = kind
             .map(|it| if it == "activity" { PendingKind::Activity } else { PendingKind::Schedule });
-        let request = PendingRequest { space: space.space, pattern, kind, agent, limit };
+        let request = PendingRequest {
+            space: space.space,
+            pattern,
+            kind,
+            agent,
+            limit: page.limit(MAX_PENDING),
+        };
         let path = match (cancel, run_now) {
             (true, _) => "/v1/pending/cancel",
             (_, true) => "/v1/pending/run",
@@ -107,19 +117,17 @@ impl Pending {
                 say(format_args!("synod: {total} run"));
                 return Ok(if total > 0 { Verdict::Yes } else { Verdict::No });
             }
-            (shown, total) if shown < total => {
-                say(format_args!("synod: these are {shown} of {total}: give a pattern, or --limit"))
-            }
+            (shown, total) if shown < total => page.tell_of_more(&format!("{shown} of {total}"))?,
             _ => {}
         }
         let mut is_found = found.total > 0;
         if kind.is_none() {
             let left =
                 limit.map(|it| it.saturating_sub(found.entries.len() as u64).min(MAX_LISTED));
-            let request =
-                WorkflowsRequest { limit: if cancel { Some(0) } else { left }, ..of_workflows };
+            let limit = if cancel { Some(0) } else { left.or(of_workflows.limit) };
+            let request = WorkflowsRequest { limit, ..of_workflows };
             match global.client()?.post::<Workflows>("/v1/workflows", &request).await {
-                Ok(found) if !cancel => is_found |= print_workflows(global, &found)?,
+                Ok(found) if !cancel => is_found |= print_workflows(global, &found, page)?,
                 Ok(found) if found.more => say(format_args!("synod: {NOT_CANCELLED}")),
                 Ok(_) => {}
                 // The agent has no workflows, or the node is from before them.
@@ -133,14 +141,14 @@ impl Pending {
 }
 
 /// Returns whether there are any. In JSON they have the fields by which other lines are told apart.
-fn print_workflows(global: &Global, found: &Workflows) -> Result<bool, Failure> {
+fn print_workflows(global: &Global, found: &Workflows, page: Page) -> Result<bool, Failure> {
     let mut out = global.out();
     for it in &found.workflows {
         let mut object = json!(it);
         (object["kind"], object["term"]) = (json!("workflow"), json!(it.key));
         out.either(&object, lines::details(it))?;
     }
-    lines::tell_of_more(found);
+    lines::tell_of_more(found, page)?;
     Ok(found.more || !found.workflows.is_empty())
 }
 

@@ -29,7 +29,8 @@ pub static QUERY: Verb = Verb {
 /// The goal sees the facts of the agent's space. Each answer is printed like `X = 1.`, or as `true.` if it binds no
 /// variable. If there is no answer, the command prints `false.` and exits with 1.
 ///
-/// The goal's writes to replicated predicates are committed one by one. Use `synod transact` to commit them atomically.
+/// A goal that writes is one transaction: if it fails or throws, nothing is written. `synod transact` takes only the first
+/// answer, and is safe to repeat.
 #[derive(Debug, Args)]
 pub(crate) struct Query {
     /// Prolog goal, as you would type it at the toplevel

@@ -1,4 +1,4 @@
-//! What `synod space remove` and `synod space leave` ask a person if they would cost the quorum.
+//! What `synod space remove` and `synod space leave` ask if they would cost the quorum.
 
 use synod_api::quorum::needed_after;
 use synod_api::{MemberInfo, Members};
@@ -20,19 +20,14 @@ pub(crate) async fn needed_without(
     needed_after(members.members, removed)
 }
 
-/// Fails unless a person agrees to go on although voters are `away`. Without a terminal nobody is asked.
+/// Fails unless a person agrees to go on although voters are `away`.
 pub(crate) fn confirm(away: &str) -> Result<(), Failure> {
-    if !consent::is_attended() {
-        return Ok(());
-    }
     say(format_args!(
         "Too few voters would remain connected, and nothing could be written without {away}."
     ));
-    if consent::agrees("Go ahead?")? {
-        return Ok(());
-    }
-    Err(Failure::error(format!(
+    let refusal = format!(
         "the members were not changed: first bring back {away}, or `synod space remove` the \
          members that are lost for good"
-    )))
+    );
+    consent::require("Go ahead?", &refusal)
 }

@@ -71,6 +71,8 @@ pub(crate) enum Space {
     ///
     /// With --from, the space gets the facts, the log and the agents' positions from a backup. It has its own id and
     /// members, so it never connects to the original space. Start its agents on this node yourself.
+    ///
+    /// On a replica of a new cluster, this creates the cluster's space, once all listed replicas answer.
     Create(Create),
     /// Print a ticket that lets other nodes join a space
     Ticket(Ticket),
@@ -90,7 +92,7 @@ pub(crate) enum Space {
     /// Promote a learner to a voter
     Promote(Member),
     /// Remove a member or an observer permanently, and revoke all tickets
-    Remove(Member),
+    Remove(Removal),
     /// Transfer the leadership to a voter
     Transfer(Member),
     /// Set the number of voters
@@ -159,6 +161,19 @@ pub(crate) struct Join {
 pub(crate) struct Leave {
     /// Name of the space
     name: String,
+    /// Leave without asking, even if the space then loses its quorum
+    #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+    yes: bool,
+}
+
+/// The arguments of `remove`.
+#[derive(Debug, Args)]
+pub(crate) struct Removal {
+    #[command(flatten)]
+    member: Member,
+    /// Remove it without asking, even if the space then loses its quorum
+    #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+    yes: bool,
 }
 
 /// The arguments of `voters`.
@@ -220,7 +235,7 @@ impl Space {
                 remark_on_default(&client, &members.space).await;
                 show(&members, global)
             }
-            Self::Leave(Leave { name }) => leave(&client, &name, global).await,
+            Self::Leave(Leave { name, yes }) => leave(&client, &name, yes, global).await,
             Self::Default { name } => default(&client, name, global).await,
             Self::List => list(&client, global).await,
             Self::Members(MembersOf { name, space }) => {
@@ -229,7 +244,7 @@ impl Space {
                 show(&client.get(&path).await?, global)
             }
             Self::Promote(member) => member.change(&client, "promote", global).await,
-            Self::Remove(member) => member.remove(&client, global).await,
+            Self::Remove(Removal { member, yes }) => member.remove(&client, yes, global).await,
             Self::Transfer(member) => member.change(&client, "transfer", global).await,
             Self::Voters(Voters { name, voters }) => {
                 let path = format!("/v1/spaces/{}/voters", encode(&name));
@@ -269,12 +284,12 @@ impl Ticket {
 }
 
 impl Member {
-    async fn remove(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
+    async fn remove(self, client: &Client, yes: bool, global: &Global) -> Result<Verdict, Failure> {
         let is_meant = |member: &MemberInfo| match self.member.parse::<u64>() {
             Ok(id) => member.id == id,
             Err(_) => member.node == self.member,
         };
-        if let Some(away) = needed_without(client, &self.space.as_query(), is_meant).await {
+        if !yes && let Some(away) = needed_without(client, &self.space.as_query(), is_meant).await {
             confirm(&away)?;
         }
         self.change(client, "remove", global).await
@@ -292,10 +307,15 @@ impl Member {
     }
 }
 
-async fn leave(client: &Client, name: &str, global: &Global) -> Result<Verdict, Failure> {
+async fn leave(
+    client: &Client,
+    name: &str,
+    yes: bool,
+    global: &Global,
+) -> Result<Verdict, Failure> {
     let query = SpaceArg { space: Some(name.to_owned()) }.as_query();
     let away = needed_without(client, &query, |member| member.is_here).await;
-    if let Some(away) = &away {
+    if !yes && let Some(away) = &away {
         confirm(away)?;
     }
     let path = format!("/v1/spaces/{}/leave", encode(name));

@@ -46,7 +46,7 @@ pub(crate) struct Status {
     #[arg(long, env = "SYNOD_READY", hide_env = true, value_parser = units::switch(),
           conflicts_with = "watch")]
     ready: bool,
-    /// With --ready, also fail if data was lost, an agent is far behind or has skipped events, or a partition is paused
+    /// With --ready, also fail if data was lost, an agent is far behind or has dead letters or skipped events, or a partition is paused
     #[arg(long, env = "SYNOD_STRICT", hide_env = true, value_parser = units::switch(), requires = "ready")]
     strict: bool,
 }
@@ -81,6 +81,10 @@ async fn ready(client: &Client, out: &mut Out, is_strict: bool) -> Result<Verdic
         ready.why.extend(status.agents.iter().filter_map(behind));
         ready.why.extend(status.warnings.iter().filter(|it| status.is_loss(it)).cloned());
         ready.why.extend(status.agents.iter().filter_map(|it| unhandled(it).reason()));
+        let with_letters = status.agents.iter().filter(|it| it.letters > 0);
+        ready.why.extend(with_letters.map(|it| {
+            format!("{0}: {1} dead letters: see `synod agent letters {0}`", it.name, it.letters)
+        }));
         ready.ready = ready.why.is_empty();
     } else if let Ok(agents) = client.get::<Vec<AgentInfo>>("/v1/agents").await {
         agents.iter().filter_map(behind).for_each(|it| say(format_args!("synod: warning: {it}")));

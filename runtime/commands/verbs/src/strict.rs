@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use synod_api::{DeployRequest, Deployed, Deployment, EngineKind, Problem, Status};
 use synod_cli::{Client, Failure, encode, say, units};
-use synod_programs::{NO_EXPORTS, choice, sources};
+use synod_programs::{choice, sources};
 use synod_prolog::{lint, source_text};
 
 #[derive(Debug, Args)]
@@ -130,7 +130,6 @@ pub(super) fn judge(name: &str, request: &DeployRequest, tried: &mut Deployed) {
         (!plan.orphaned_facts.is_empty(), "it would leave facts orphaned"),
         (!plan.unhandled.is_empty(), "it has no clause for pending work"),
         (!plan.workflows.is_empty(), "waiting workflows need what it removes"),
-        (warnings.iter().any(|it| it.text == NO_EXPORTS), "it would open all of its predicates"),
         (
             warnings.iter().any(|it| {
                 it.severity != "note" && it.line > 0 && request.files.contains_key(&it.file)

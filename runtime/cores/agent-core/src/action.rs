@@ -130,8 +130,8 @@ pub enum Note {
     Reached(u64),
     /// So many triggers are handled, and these of them without success.
     Handled(u64, Vec<Failure>),
-    /// A trigger has become a letter, for which so many were dropped.
-    Letter(usize),
+    /// A trigger has become a letter, or several have.
+    Letter,
     /// Whether it has its letters to handle before anything else.
     LettersFirst(LettersFirst),
     /// The holder has adopted a fresh engine. The flag says whether any file of the program differs.

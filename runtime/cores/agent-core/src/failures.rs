@@ -4,7 +4,7 @@ use crate::triggers::Item;
 use synod_api::AgentOptions;
 use synod_engine_api::frame::{Failed, Trigger};
 
-/// The default of [`AgentOptions::pause_after`] if errors make letters. A space keeps no more than ten times as many.
+/// The default of [`AgentOptions::pause_after`] for a program with `letters(errors)`.
 const PAUSE_AFTER: u64 = 100;
 
 /// Failures since the last handler that has succeeded.
@@ -15,21 +15,13 @@ pub(crate) struct Failures {
     events_in_a_row: u64,
     /// How many make the agent pause; 0 for never.
     most: u64,
-    keeps_all_letters: bool,
 }
 
 impl Failures {
     pub(crate) fn new(options: &AgentOptions, makes_letters: bool) -> Self {
         let default = if makes_letters { PAUSE_AFTER } else { 0 };
         let most = options.pause_after.unwrap_or(default);
-        // A rebuild meets all events at once that have become letters over time.
-        let keeps_all_letters = makes_letters && most > 0 && options.rebuild.is_none();
-        Self { in_a_row: 0, events_in_a_row: 0, most, keeps_all_letters }
-    }
-
-    /// Whether the agent pauses before a letter takes the place of an older one.
-    pub(crate) fn keeps_all_letters(&self) -> bool {
-        self.keeps_all_letters
+        Self { in_a_row: 0, events_in_a_row: 0, most }
     }
 
     /// Notes the handlers of the items `first..first + done`. Those without a clause show nothing.
@@ -45,7 +37,7 @@ impl Failures {
         for (n, item) in
             handled.filter(|(n, it)| it.is_for_handler() && skipped.binary_search(n).is_err())
         {
-            let has_failed = failed.iter().any(|failure| failure.item == n);
+            let has_failed = failed.binary_search_by_key(&n, |it| it.item).is_ok();
             let count = |row: &mut u64| *row = if has_failed { *row + 1 } else { 0 };
             count(&mut self.in_a_row);
             if item.position.is_some() || matches!(item.trigger, Trigger::Recorded { .. }) {
@@ -114,12 +106,10 @@ mod tests {
     }
 
     #[test]
-    fn who_keeps_all_errors_pauses_before_letters_are_lost() {
+    fn only_who_asks_for_it_pauses() {
         let options = AgentOptions::default();
-        assert_eq!(Failures::new(&options, false).most, 0, "as in earlier releases");
+        assert_eq!(Failures::new(&options, false).most, 0);
         assert_eq!(Failures::new(&options, true).most, PAUSE_AFTER);
-        assert!(Failures::new(&options, true).keeps_all_letters());
-        assert!(!Failures::new(&options, false).keeps_all_letters());
         let options = AgentOptions { pause_after: Some(0), letters: Letters::Errors, ..options };
         assert_eq!(Failures::new(&options, true).most, 0);
     }

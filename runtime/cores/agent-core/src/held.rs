@@ -5,7 +5,8 @@ use crate::agenda::note;
 use crate::results::interleave;
 use crate::triggers::Item;
 use synod_core::agenda::{
-    Entry, Held, ONCE, SCHEDULES, SENDER, cancelled, cancelled_in, owner_in, schedule_cause,
+    Entry, Held, ONCE, SCHEDULES, SENDER, cancelled, cancelled_by, cancelled_in, owner_in,
+    schedule_cause,
 };
 use synod_core::command::Op;
 use synod_engine_api::frame::Trigger;
@@ -15,10 +16,11 @@ use synod_term::{Term, shape};
 /// schedule.
 pub(crate) fn held_note(agent: &str, planned: &[u8]) -> Option<(Op, bool)> {
     let cancellation = cancelled_in(planned);
-    let is_schedule = cancellation.map(|(owner, _)| owner).or(owner_in(planned))? == SCHEDULES;
+    let is_schedule = cancellation.map(|(owner, ..)| owner).or(owner_in(planned))? == SCHEDULES;
     let owner = if is_schedule { Held::Schedules } else { Held::Activities }.owner(agent);
     let held = match cancellation {
-        Some((_, key)) => cancelled(&owner, Term::decode_spelled(key).ok()?),
+        Some((_, key, None)) => cancelled(&owner, Term::decode_spelled(key).ok()?),
+        Some((_, key, Some(by))) => cancelled_by(&owner, Term::decode_spelled(key).ok()?, by),
         None => Entry { owner, ..Entry::decode(planned)? }.note(),
     };
     Some((note(&held)?, is_schedule))

@@ -144,6 +144,8 @@ pub trait View {
     fn has_third_level(&self) -> bool {
         self.has_second_level()
     }
+    /// Whether it takes letters within transactions, and keeps any number of them.
+    fn has_fifth_level(&self) -> bool;
     /// Whether it keeps the spellings of what comes from outside, such as the messages in records.
     fn keeps_spellings(&self) -> bool {
         false

@@ -1,11 +1,12 @@
-//! Dead letters: what they keep, and which ones a new one displaces.
+//! Dead letters: what they keep.
 
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use synod_core::apply::{DeadLetter, MAX_LETTER_BYTES, MAX_LETTERS, State};
-use synod_core::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES, whole_name};
+use synod_core::command::{
+    LetterNote, MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES, whole_name,
+};
 use synod_core::kb::Position;
-use synod_core::subject::Subjects;
 use synod_engine_api::frame::{Place, Trigger};
 use synod_engine_api::trigger_term;
 use synod_term::Term;
@@ -61,8 +62,6 @@ pub(crate) struct NewLetter {
     /// Where its handler has failed.
     failed_at: Option<String>,
     pub(crate) time: Option<u64>,
-    /// The letters that the space drops for it.
-    pub(crate) displaced: Vec<Position>,
 }
 
 impl NewLetter {
@@ -70,13 +69,7 @@ impl NewLetter {
     pub(crate) fn of(trigger: &Trigger, why: String, failed_at: Option<String>) -> Option<Self> {
         let room = MAX_COMMAND_BYTES - MAX_REASON_BYTES - 2 * MAX_NAME_BYTES;
         let event = trigger.can_be_letter().then(|| recorded(trigger_term(trigger), room))?;
-        Some(Self {
-            event,
-            why,
-            failed_at,
-            time: trigger.position().map(|it| it.time),
-            displaced: Vec::new(),
-        })
+        Some(Self { event, why, failed_at, time: trigger.position().map(|it| it.time) })
     }
 
     /// Returns the reason to store. A long one gives way to the place, also if sealing leaves only half of the room.
@@ -87,61 +80,17 @@ impl NewLetter {
         cut(&self.why, MAX_REASON_BYTES / 2 - place.len()) + &place
     }
 
-    /// Finds the letters that it displaces. `to` is the cursor after it, if it has a position.
-    pub(crate) fn place(&mut self, among: &Letters, to: Option<Position>, keys: Option<&Subjects>) {
-        // The limit is on what is stored.
-        let sealed =
-            keys.and_then(|keys| keys.seal_note(&self.event, &mut BTreeSet::new()).ok()?);
-        let len = sealed.map_or(self.event.len(), |sealed| sealed.len());
-        let position = match to {
-            Some(to) => Position { n: to.n.saturating_sub(1), ..to },
-            None => Position { index: u64::MAX, n: 0 },
-        };
-        let sizes = among.iter().map(|(position, it)| (*position, it.event.len()));
-        self.displaced = beyond_limits(&sizes.chain([(position, len)]).collect());
+    /// Returns it as a note of a transaction. `None` if it is too large for a term.
+    pub(crate) fn note(&self, at: Option<Position>) -> Option<Bytes> {
+        LetterNote { at, time: self.time, reason: self.reason(), event: self.event.clone() }
+            .encode()
+            .ok()
     }
 
-    /// Whether this letter displaces one whose clause the program has lost. No handler has seen such a letter, which may be
-    /// the only record of a call that has succeeded.
-    pub(crate) fn displaces_work(&self, among: &Letters, keys: Option<&Subjects>) -> bool {
-        let reason = |it: &DeadLetter| match keys {
-            Some(keys) => keys.open_text(&it.reason),
-            None => Some(it.reason.clone()),
-        };
-        let mut reasons = self.displaced.iter().filter_map(|at| reason(among.get(at)?));
-        reasons.any(|it| it.starts_with(PROGRAM_CHANGED))
-    }
-}
-
-/// Returns the oldest letters, without which the others keep the limits. The newest always stays.
-fn beyond_limits(sizes: &BTreeMap<Position, usize>) -> Vec<Position> {
-    let (mut count, mut bytes) = (sizes.len(), sizes.values().sum::<usize>());
-    let mut beyond = Vec::new();
-    for (position, size) in sizes {
-        if count == 1 || (count <= MAX_LETTERS && bytes <= MAX_LETTER_BYTES) {
-            break;
-        }
-        (count, bytes) = (count - 1, bytes - size);
-        beyond.push(*position);
-    }
-    beyond
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_oldest_letters_are_beyond_either_limit() {
-        let beyond = |sizes: &[usize]| -> Vec<u64> {
-            let positions = (1..).map(|index| Position { index, n: 0 });
-            let beyond = beyond_limits(&positions.zip(sizes.iter().copied()).collect());
-            beyond.iter().map(|position| position.index).collect()
-        };
-        assert!(beyond(&[1; MAX_LETTERS]).is_empty());
-        assert_eq!(beyond(&[1; MAX_LETTERS + 1]), [1]);
-        assert!(beyond(&[1, MAX_LETTER_BYTES - 1]).is_empty());
-        assert_eq!(beyond(&[1, 1, 1, MAX_LETTER_BYTES - 1]), [1, 2]);
-        assert_eq!(beyond(&[1, MAX_LETTER_BYTES + 1]), [1]);
+    /// Whether a space below the fifth level would drop an older letter for it. Sealing makes an event less than twice as large.
+    pub(crate) fn displaces_one_of(&self, letters: &Letters) -> bool {
+        let bytes: usize = letters.values().map(|it| it.event.len()).sum();
+        !letters.is_empty()
+            && (letters.len() >= MAX_LETTERS || bytes + 2 * self.event.len() > MAX_LETTER_BYTES)
     }
 }

@@ -29,7 +29,10 @@ impl Endings<'_> {
             let Op::Note { note } = op else { return true };
             Report::event_in(note).map(|event| said.insert(event, note.clone())).is_none()
         });
-        for (n, item) in (self.first..).zip(self.items).filter(|(_, item)| item.is_awaited) {
+        for (n, item) in (self.first..)
+            .zip(self.items)
+            .filter(|(n, it)| it.trigger.is_awaited() && !self.is_letter(*n))
+        {
             let (Trigger::Event { term, .. }, Some((event, _))) = (&item.trigger, item.position)
             else {
                 continue;
@@ -38,6 +41,11 @@ impl Endings<'_> {
             let report = report.unwrap_or_else(|| self.without_reply(n, event));
             ops.extend(sealed(report, term, subjects).map(|note| Op::Note { note }));
         }
+    }
+
+    /// Whether an item becomes a letter. That tells its sender, for as long as it is there.
+    pub(crate) fn is_letter(&self, n: u32) -> bool {
+        self.failed.binary_search_by_key(&n, |it| it.item).is_ok_and(|at| self.failed[at].is_letter)
     }
 
     fn without_reply(&self, n: u32, event: Position) -> Report {

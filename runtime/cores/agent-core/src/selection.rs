@@ -10,6 +10,7 @@ use synod_core::agenda::{SENDER, result_in};
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::{Indicator, Position};
+use synod_core::replies::is_awaited;
 use synod_engine_api::frame::{self, Heard, Trigger, What};
 
 /// The predicates that an agent watches, each with whether only the changes of others count.
@@ -62,8 +63,8 @@ pub(crate) struct Selection {
     pub(crate) filter: Arc<Filter>,
     /// Whether the filter is set aside: see [`View::is_cursor_followed`](crate::View::is_cursor_followed).
     pub(crate) takes_all: bool,
-    /// Whether a scheduled event may have lost its clause, and so has to become a letter.
-    pub(crate) has_dropped_clauses: bool,
+    /// If scheduled events may have lost their clause, and so have to become letters: up to which index others may, too.
+    pub(crate) dropped_until: Option<u64>,
 }
 
 impl Selection {
@@ -72,7 +73,9 @@ impl Selection {
             Effect::Emitted { event } => {
                 (self.datagrams || !Datagram::is_one(&change.by, event))
                     && (self.takes_all
-                        || self.has_dropped_clauses && change.by == SENDER
+                        || self
+                            .dropped_until
+                            .is_some_and(|it| change.by == SENDER || change.index <= it)
                         || self.filter.takes(change, event))
             }
             Effect::Noted { note } => {
@@ -121,6 +124,7 @@ pub fn trigger_of(
                     // An agent may have the name by which handlers know scheduled events.
                     let is_namesake = change.is_by(SENDER);
                     let from = if is_namesake { format!("agent:{by}") } else { by.to_owned() };
+                    let position = frame::Position { is_awaited: is_awaited(change), ..position };
                     (Trigger::Event { position, from, term: event.to_vec() }, None)
                 }
             };

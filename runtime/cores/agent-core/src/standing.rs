@@ -25,8 +25,8 @@ pub struct Standing {
     pub is_unfit: bool,
     /// That of the whole agent.
     pub(crate) partitioning: Box<Partitioning>,
-    /// Whether pending work may have lost its clause in a change of the program.
-    pub(crate) has_dropped_clauses: bool,
+    /// If pending work may have lost its clause in a change of the program: an index after that change.
+    pub(crate) dropped_until: Option<u64>,
     pub(crate) holder: Option<String>,
     /// The number of the epoch's last command, and its outcome.
     pub(crate) last: Option<(u64, Outcome)>,
@@ -72,7 +72,7 @@ impl Standing {
             program: Some(agent.program),
             holder: agent.holder.clone(),
             last: agent.outcome(seq).map(|outcome| (seq, outcome.clone())),
-            has_dropped_clauses: dropped.is_some(),
+            dropped_until: dropped.map(|_| state.index()),
             has_gap: !has_changes_from(first.index),
             partitioning: whole.map(|it| it.partitioning.clone().into()).unwrap_or_default(),
             ..unknown

@@ -29,7 +29,7 @@ pub struct Program {
     pub migrations: Vec<Migration>,
     /// Whether the log is to record all that it handles and sends.
     pub records: bool,
-    /// Whether an event becomes a letter if its handler throws or fails.
+    /// Whether it has `letters(errors)`: it pauses after many failures, and a changed program begins with the letters.
     pub letters: bool,
     /// Whether it may have a clause for events.
     pub events: bool,
@@ -37,6 +37,8 @@ pub struct Program {
     pub datagrams: bool,
     /// Whether it gets datagrams as `datagram(Message, Details)`.
     pub wants_details: bool,
+    /// A digest of its `on(start)` and of what that calls, if it has such a clause.
+    pub start: Option<[u8; 32]>,
 }
 
 impl Program {

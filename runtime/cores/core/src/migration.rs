@@ -15,6 +15,8 @@ pub const MAX_MIGRATIONS: usize = 1024;
 pub const STAGED: &str = "rebuild:$migration:";
 /// What the names of marks begin with.
 pub const MARKS: &str = "$migrated:";
+/// The name of the facts that say what stored facts mean, where the present programs no longer do.
+pub const SHAPES: &str = "$shape";
 const WITHIN: &str = "$within";
 
 /// A migration that a program declares, or that follows from its columns.

@@ -195,7 +195,7 @@ impl fmt::Display for Reason {
 pub struct Unhandled<'a> {
     /// The agent's name.
     pub agent: &'a str,
-    /// Events whose handlers failed, and that are no dead letters.
+    /// Events whose handlers have ended in an error, and that are no dead letters.
     pub skipped: u64,
     /// Commands that retention removed before the agent handled them.
     pub missed: u64,

@@ -4,7 +4,7 @@
 use crate::command::invariants::{DIALECT, STORED};
 use crate::command::{Command, Op};
 use crate::kb::{End, Indicator};
-use crate::migration::MARKS;
+use crate::migration::{MARKS, SHAPES};
 use crate::receipt::Kind;
 use crate::runs::NEXT_ID;
 use crate::subject::{DECLARED, FORGOTTEN, KEYS, TIED};
@@ -17,8 +17,8 @@ pub const TEXTS: &str = "$synod_module";
 pub const PLACED_TEXT: &str = "agent:";
 
 /// Reserved predicates whose facts it may add and remove: those of its agents, imports and private networks.
-const CHANGED: [&str; 8] =
-    [NEXT_ID, KEYS, STORED, DIALECT, "$import", "$migrating", "$net", "$net_key"];
+const CHANGED: [&str; 9] =
+    [NEXT_ID, SHAPES, KEYS, STORED, DIALECT, "$import", "$migrating", "$net", "$net_key"];
 /// The same, by the beginning of their names.
 const CHANGED_FOR_EACH: [&str; 3] = [MARKS, "$rebuilt:", "$rebuilder:"];
 /// What the notes begin with that concern the whole space. The others concern the work of agents.

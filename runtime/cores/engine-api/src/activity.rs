@@ -4,6 +4,7 @@ use crate::frame::Position;
 use crate::terms::arguments::{arguments, chars, number};
 use crate::terms::errors::{self, Ball};
 use std::time::Duration;
+use synod_core::agenda::RETRY;
 use synod_term::{Term, shape};
 
 /// The most HTTP requests of one agent's activities at a time.
@@ -34,17 +35,25 @@ pub struct Policy {
     pub retry_on: Option<Vec<u16>>,
     /// When a goal commits its writes.
     pub commit: Commit,
+    /// Whether it replaces the other work under its key, and does not wait for that.
+    pub replaces: bool,
+    /// How often its run had used its key before. That tells their results apart.
+    pub sibling: u64,
 }
 
 /// The option `commit/1`, with the numbers that are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Commit {
-    /// With its result, if the goal can be one transaction.
-    Unsaid = 0,
+    /// With its result, or not at all. Earlier releases have also stored 2 for it.
+    Result = 0,
     /// Each by itself.
     Each = 1,
-    /// With its result, or not at all.
-    Result = 2,
+}
+
+impl Commit {
+    fn with_number(number: u64) -> Self {
+        if number == Self::Each as u64 { Self::Each } else { Self::Result }
+    }
 }
 
 impl Policy {
@@ -56,7 +65,9 @@ impl Policy {
         concurrency: 8,
         interval: 0,
         retry_on: None,
-        commit: Commit::Unsaid,
+        commit: Commit::Result,
+        replaces: false,
+        sibling: 0,
     };
 
     /// Reads the options of `start_activity/3` for a goal.
@@ -106,6 +117,7 @@ impl Policy {
             ("commit", [Term::Atom(when)]) if matches!(&**when, "each" | "result") => {
                 self.commit = if &**when == "each" { Commit::Each } else { Commit::Result };
             }
+            ("replace", [Term::Atom(is)]) => self.replaces = is.parse().ok()?,
             _ => return None,
         }
         Some(())
@@ -115,13 +127,17 @@ impl Policy {
     pub fn term(&self) -> Term {
         let Self { timeout, retries, backoff: (first, max), concurrency, interval, .. } = *self;
         let mut args = Vec::from([timeout, retries, first, max, concurrency].map(Term::integer));
-        if interval > 0 || self.retry_on.is_some() || self.commit != Commit::Unsaid {
+        let shares_key = self.replaces || self.sibling > 0;
+        if shares_key || interval > 0 || self.retry_on.is_some() || self.commit == Commit::Each {
             let list =
                 |all: &Vec<u16>| Term::List(all.iter().copied().map(Term::integer).collect());
             let statuses = self.retry_on.as_ref().map_or(Term::atom("usual"), list);
             args.extend([Term::integer(interval), statuses, Term::Integer(self.commit as i64)]);
         }
-        Term::Compound("retry".into(), args)
+        if shares_key {
+            args.extend([self.replaces.into(), self.sibling].map(Term::integer));
+        }
+        Term::Compound(RETRY.into(), args)
     }
 
     /// Reads the rule of an entry.
@@ -134,11 +150,9 @@ impl Policy {
             concurrency: at(4)?,
             interval: at(5).unwrap_or(0),
             retry_on: arguments(rule).get(6).and_then(statuses),
-            commit: match at(7) {
-                Some(1) => Commit::Each,
-                Some(2) => Commit::Result,
-                _ => Commit::Unsaid,
-            },
+            commit: Commit::with_number(at(7).unwrap_or(0)),
+            replaces: at(8) == Some(1),
+            sibling: at(9).unwrap_or(0),
         })
     }
 }
@@ -164,32 +178,23 @@ pub fn is_origin(cause: &[u8]) -> bool {
     shape::predicate(cause) == Some((FROM, 1))
 }
 
-/// Returns the goal that solves the work of an activity, as one transaction if `is_atomic`. `origin` is that of what the work
+/// Returns the goal that solves the work of an activity. `origin` is that of what the work
 /// starts and broadcasts.
-pub fn attempt_goal(work: Term, origin: u64, is_atomic: bool) -> Term {
-    Term::structure(ATTEMPT, [work, Term::integer(origin), Term::Integer(is_atomic.into())])
+pub fn attempt_goal(work: Term, origin: u64, commit: Commit) -> Term {
+    Term::structure(ATTEMPT, [work, Term::integer(origin), Term::Integer(commit as i64)])
 }
 
 /// Returns the arguments of [`attempt_goal`].
-pub fn attempt_in(goal: &Term) -> Option<(&Term, u64, bool)> {
-    let (ATTEMPT, [work, origin, is_atomic]) = (goal.predicate()?.0, arguments(goal)) else {
+pub fn attempt_in(goal: &Term) -> Option<(&Term, u64, Commit)> {
+    let (ATTEMPT, [work, origin, commit]) = (goal.predicate()?.0, arguments(goal)) else {
         return None;
     };
-    Some((work, number(origin).ok()?, *is_atomic == Term::Integer(1)))
+    Some((work, number(origin).ok()?, Commit::with_number(number(commit).ok()?)))
 }
 
 /// Returns the work in an encoded [`attempt_goal`].
 pub fn work_in(goal: &[u8]) -> Option<&[u8]> {
     shape::argument(goal, 1).filter(|_| shape::predicate(goal) == Some((ATTEMPT, 3)))
-}
-
-/// Whether such a goal has thrown an error that it would not throw outside of a transaction.
-pub fn exceeds_transaction(ball: &Ball) -> bool {
-    let limits = ["transaction_size", "effects", "calls_of_conflicting_activity"];
-    let of_reads = errors::permission("access", "fresh_version", Term::atom("transaction"));
-    // A library predicate may put its own name into the context.
-    let is_same = |it: Ball| arguments(&it).first() == arguments(ball).first();
-    limits.map(errors::resource).into_iter().chain([of_reads]).any(is_same)
 }
 
 /// Returns the note by which such a goal passes its answer to the node, which commits the result in its place.

@@ -16,6 +16,8 @@ use synod_api::Code;
 
 /// Maximum size of a JSON body. Larger terms and goals are sent through `/v1/propose`.
 pub const MAX_BODY_BYTES: usize = 1 << 20;
+/// The same for a [`Large`] one.
+const MAX_LARGE_BYTES: usize = 32 << 20;
 /// How long a client may take to send a JSON body.
 pub const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -29,7 +31,9 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, ApiError> {
-        let RawBody(bytes) = RawBody::read(request.into_body()).await?;
+        let is_large = request.extensions().get::<Large<()>>().is_some();
+        let max = if is_large { MAX_LARGE_BYTES } else { MAX_BODY_BYTES };
+        let RawBody(bytes) = RawBody::read_up_to(request.into_body(), max).await?;
         // serde would take the items of a list for the fields, in their order.
         if bytes.trim_ascii_start().starts_with(b"[") {
             return Err(ApiError::new(Code::BadRequest, "the body is a list: send an object"));
@@ -49,6 +53,28 @@ impl<T: JsonSchema> OperationInput for JsonBody<T> {
     }
 }
 
+/// Lets an extractor of JSON read a larger body. For routes of administrators only.
+#[derive(Clone)]
+pub struct Large<E>(
+    /// What is extracted.
+    pub E,
+);
+
+impl<S: Send + Sync, E: FromRequest<S>> FromRequest<S> for Large<E> {
+    type Rejection = E::Rejection;
+
+    async fn from_request(mut request: Request, state: &S) -> Result<Self, E::Rejection> {
+        request.extensions_mut().insert(Large(()));
+        E::from_request(request, state).await.map(Self)
+    }
+}
+
+impl<E: OperationInput> OperationInput for Large<E> {
+    fn operation_input(context: &mut GenContext, operation: &mut Operation) {
+        E::operation_input(context, operation);
+    }
+}
+
 /// Extracts the bytes of a body, within the same limits.
 pub struct RawBody(
     /// The bytes.
@@ -58,8 +84,12 @@ pub struct RawBody(
 impl RawBody {
     /// Reads a body.
     pub fn read(body: Body) -> BoxFuture<'static, Result<Self, ApiError>> {
+        Self::read_up_to(body, MAX_BODY_BYTES)
+    }
+
+    fn read_up_to(body: Body, max: usize) -> BoxFuture<'static, Result<Self, ApiError>> {
         Box::pin(async move {
-            let body = Limited::new(body, MAX_BODY_BYTES);
+            let body = Limited::new(body, max);
             let bytes = match tokio::time::timeout(BODY_TIMEOUT, body.collect()).await {
                 Err(_) => {
                     let why = format!(
@@ -71,7 +101,7 @@ impl RawBody {
                 Ok(Err(error)) if error.is::<LengthLimitError>() => {
                     let why = format!(
                         "the body is larger than {} KiB; send larger writes through /v1/propose",
-                        MAX_BODY_BYTES >> 10
+                        max >> 10
                     );
                     return Err(ApiError::new(Code::TooLarge, why));
                 }

@@ -7,6 +7,7 @@
 mod arrival;
 mod body;
 mod connection;
+mod copies;
 mod courier;
 mod error;
 mod flags;
@@ -20,8 +21,9 @@ mod term;
 mod threads;
 
 pub use arrival::ARRIVAL_TIME;
-pub use body::{BODY_TIMEOUT, JsonBody, MAX_BODY_BYTES, RawBody};
+pub use body::{BODY_TIMEOUT, JsonBody, Large, MAX_BODY_BYTES, RawBody};
 pub use connection::{HEAD_TIMEOUT, MAX_HEAD_BYTES, serve_connection};
+pub use copies::{Copies, RESTORED_BLOBS, wait_for_copies};
 pub use courier::{Courier, MAX_MESSAGE_BYTES, Message, Priority, Recipient};
 pub use error::{ApiError, innermost};
 pub use flags::{Flag, Settings};
@@ -122,6 +124,16 @@ pub trait Part: Service {
         Box::pin(async { Ok(Term::EMPTY) })
     }
 
+    /// Its answer to [`Host::complete`], if it keeps anything of a space.
+    fn complete(
+        self: Arc<Self>,
+        _host: Arc<dyn Host>,
+        _space: Space,
+        _copies: Copies,
+    ) -> BoxFuture<'static, Result<(), ErrorBody>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Its answer to [`Host::private_network`], if it provides such networks.
     fn private_network(&self, _space: Option<&str>) -> Option<PrivateNetwork> {
         None
@@ -217,6 +229,10 @@ pub trait Host: Send + Sync {
         name: String,
         prepare: PrepareSpace,
     ) -> BoxFuture<'static, Result<Members, ErrorBody>>;
+
+    /// Has the copies of a space's blobs completed. That goes on if the caller stops waiting. The code is `not_found`
+    /// if no member that answers has one of them.
+    fn complete(&self, space: Space, copies: Copies) -> BoxFuture<'static, Result<(), ErrorBody>>;
 
     /// Destroys the keys of a space's forgotten subjects in the folders that the node has put aside.
     fn destroy_left_keys(&self, space: Space) -> BoxFuture<'static, Result<(), ErrorBody>>;

@@ -16,3 +16,12 @@ pub fn agrees(question: &str) -> Result<bool, Failure> {
     stdin().lock().read_line(&mut line).map_err(|e| Failure::error(format!("stdin: {e}")))?;
     Ok(matches!(&*line.trim().to_lowercase(), "y" | "yes"))
 }
+
+/// Asks if somebody can answer, and fails with `refusal` unless they agree. A script agrees by `--yes`, and is told so. Blocks.
+pub fn require(question: &str, refusal: &str) -> Result<(), Failure> {
+    match is_attended() {
+        true if agrees(question)? => Ok(()),
+        true => Err(Failure::error(refusal)),
+        false => Err(Failure::error(format!("{refusal}. To go ahead anyway, add --yes"))),
+    }
+}

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::{Binding, Code, GoalRequest};
 use synod_capability::{ApiError, read_text};
-use synod_term::text;
+use synod_term::{Term, text};
 
 /// Puts the bindings of a request in the place of its variables.
 pub(super) fn bound(text: &str, bindings: &BTreeMap<String, Binding>) -> Result<String, ApiError> {
@@ -26,8 +26,19 @@ pub(super) fn with_bindings(mut goal: GoalRequest) -> Result<GoalRequest, ApiErr
     Ok(goal)
 }
 
-/// Parses a Prolog term and encodes it.
+/// Parses an event or a message, and encodes it.
 pub(super) fn read_term(text: &str, as_written: bool) -> Result<Bytes, ApiError> {
-    let encoded = read_text(text, as_written)?.encode();
+    let encoded = read_data(text, as_written)?.encode();
     Ok(encoded.map_err(|error| ApiError::new(Code::TooLarge, error.to_string()))?.into())
+}
+
+/// Parses a term for a handler, which would match a variable in it with anything.
+fn read_data(text: &str, as_written: bool) -> Result<Term, ApiError> {
+    let term = read_text(text, as_written)?;
+    if term.is_data() {
+        return Ok(term);
+    }
+    let read = text::read_named_as_written(text, text::Dialect::Scryer);
+    let variables = read.map(|it| it.variables).unwrap_or_default();
+    Err(ApiError::new(Code::BadRequest, text::why_no_data(&variables)))
 }

@@ -9,7 +9,6 @@ use synod_api::{BroadcastRequest, Broadcasted, EventReply, EventStatus, Outcome}
 use synod_capability::JsonInSpace;
 use synod_node::Node;
 use synod_node::requests::sessions;
-use synod_term::shape::is_ground;
 
 pub(super) async fn broadcast(
     State(node): State<Node>,
@@ -21,7 +20,6 @@ pub(super) async fn broadcast(
     let as_written =
         node.spaces.get(request.space.as_deref()).is_ok_and(|it| it.levels().wants_spellings());
     let term = read_term(&bound(&request.term, &request.bindings)?, as_written)?;
-    let warning = if is_ground(&term) { None } else { request.warning() };
     let BroadcastRequest { space, once, wait, .. } = request;
     let space = sessions::space_for_event(&node.spaces, space.as_deref(), once).await?;
     if let Some(wait) = &wait {
@@ -30,12 +28,12 @@ pub(super) async fn broadcast(
     }
     let outcome = sessions::broadcast(&space, term.clone(), once, wait.is_some()).await?;
     let (Some(wait), Outcome::Committed { index }) = (wait, &outcome) else {
-        return Ok(Json(Broadcasted { outcome, warning, reply: None }));
+        return Ok(Json(Broadcasted { outcome, reply: None }));
     };
     // From here on nothing is an error, which a client could take for an event that is not committed.
     let reply = tokio::select! {
         reply = node.agents.replies.wait(&space, *index, &term, wait) => reply,
         () = stopping(&node) => EventReply::remark(EventStatus::Pending, None, "the node is going down"),
     };
-    Ok(Json(Broadcasted { outcome, warning, reply: Some(reply) }))
+    Ok(Json(Broadcasted { outcome, reply: Some(reply) }))
 }

@@ -4,12 +4,18 @@ use super::limits::MAX_COLLECTED_BYTES;
 use axum::body::{Body, to_bytes};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
-use serde_json::Value;
+use serde::de::{Deserializer, Error as _, MapAccess, Visitor};
+use serde_json::Error;
+use serde_json::value::RawValue;
+use std::fmt;
 use synod_api::Code;
 use synod_capability::ApiError;
 use synod_term::cbor::Writer;
+use synod_term::{BigInt, Term};
 
 const CBOR: &str = "application/cbor";
+/// The deepest JSON that is converted: the deepest value of a program, within an answer.
+const MAX_DEPTH: usize = 160;
 
 /// Whether a request's `Accept` names this media type.
 pub(super) fn accepts(headers: &HeaderMap, media_type: &str) -> bool {
@@ -46,53 +52,90 @@ pub(super) async fn convert(response: Response) -> Result<Response, ApiError> {
         to_bytes(body, 2 * MAX_COLLECTED_BYTES).await.map_err(|e| internal(e.to_string()))?;
     let value = serde_json::from_slice(&json).map_err(|e| internal(e.to_string()))?;
     let mut w = Writer::new();
-    write(&value, &mut w);
+    write(value, MAX_DEPTH, &mut w).map_err(|e| internal(e.to_string()))?;
     parts.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(CBOR));
     parts.headers.remove(header::CONTENT_LENGTH);
     Ok(Response::from_parts(parts, Body::from(w.into_vec())))
 }
 
-/// Recursive, but `serde_json` has limited the depth to 128.
-fn write(value: &Value, w: &mut Writer) {
-    match value {
-        Value::Null => _ = w.null(),
-        Value::Bool(b) => _ = w.bool(*b),
-        Value::Number(n) => match (n.as_u64(), n.as_i64()) {
-            (Some(n), _) => _ = w.uint(n),
-            (None, Some(n)) => _ = w.int(n),
-            (None, None) => _ = w.float(n.as_f64().unwrap_or(f64::NAN)),
-        },
-        Value::String(text) => _ = w.text(text),
-        Value::Array(items) => {
+/// Works on the text, since `serde_json::Value` rounds large integers and drops repeated keys.
+fn write(value: &RawValue, levels: usize, w: &mut Writer) -> Result<(), Error> {
+    let text = value.get();
+    let below = levels.checked_sub(1).ok_or_else(|| Error::custom("it is nested too deeply"))?;
+    match text.as_bytes().first() {
+        Some(b'n') => _ = w.null(),
+        Some(b't' | b'f') => _ = w.bool(text == "true"),
+        Some(b'"') => _ = w.text(&serde_json::from_str::<String>(text)?),
+        Some(b'[') => {
+            let items: Vec<&RawValue> = serde_json::from_str(text)?;
             w.array(items.len());
-            items.iter().for_each(|item| write(item, w));
+            items.into_iter().try_for_each(|item| write(item, below, w))?;
         }
-        Value::Object(object) => {
+        Some(b'{') => {
+            let mut pairs = value.deserialize_map(Pairs)?;
             // Encoded keys sort by length first.
-            let mut pairs: Vec<_> = object.iter().collect();
-            pairs.sort_by_key(|(key, _)| (key.len(), *key));
+            pairs.sort_by(|(a, _), (b, _)| (a.len(), a).cmp(&(b.len(), b)));
+            if pairs.array_windows().any(|[(a, _), (b, _)]| a == b) {
+                return Err(Error::custom("an object has a key twice"));
+            }
             w.map(pairs.len());
             for (key, value) in pairs {
-                w.text(key);
-                write(value, w);
+                write(value, below, w.text(&key))?;
             }
         }
+        _ => match text.parse::<BigInt>() {
+            // An integer is the same as a term and as plain CBOR, with the bignums of §3.4.3.
+            Ok(n) => _ = w.raw(&Term::integer(n).encode().map_err(Error::custom)?),
+            Err(_) => _ = w.float(serde_json::from_str(text)?),
+        },
+    }
+    Ok(())
+}
+
+/// Reads the members of an object.
+struct Pairs;
+
+impl<'de> Visitor<'de> for Pairs {
+    type Value = Vec<(String, &'de RawValue)>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Self::Value, A::Error> {
+        std::iter::from_fn(|| object.next_entry().transpose()).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+
+    fn converted(json: &str) -> Result<Vec<u8>, Error> {
+        let mut w = Writer::new();
+        write(serde_json::from_str(json)?, MAX_DEPTH, &mut w).map(|()| w.into_vec())
+    }
+
+    #[test]
+    fn values_are_exact_or_refused() {
+        let (mut wanted, big) = (Writer::new(), [0x40, 0, 0, 0, 0, 0, 0, 0, 1]);
+        wanted.array(5).tag(2).bytes(&big).tag(3).bytes(&big).negative(u64::MAX);
+        wanted.uint(u64::MAX).float(1e21);
+        let json = "[1180591620717411303425, -1180591620717411303426, -18446744073709551616,
+            18446744073709551615, 1e21]";
+        assert_eq!(converted(json).unwrap(), wanted.into_vec());
+        assert_eq!(converted(&"9".repeat(400)).unwrap()[0], 0xc2);
+        assert!(converted(r#"{"a": 1, "b": 2, "a": 3}"#).is_err());
+        assert!(converted(&("[".repeat(9999) + &"]".repeat(9999))).is_err());
+    }
 
     #[test]
     fn json_becomes_deterministic_cbor() {
-        let mut w = Writer::new();
-        write(&json!({"bb": [1, -2, 1.5, null], "c": "é", "a": {"x": true}}), &mut w);
+        let cbor = converted(r#"{"bb": [1, -2, 1.5, null], "c": "é", "a": {"x": true}}"#);
         let mut wanted = Writer::new();
         wanted.map(3).text("a").map(1).text("x").bool(true).text("c").text("é");
         wanted.text("bb").array(4).uint(1).int(-2).float(1.5).null();
-        assert_eq!(w.into_vec(), wanted.into_vec());
+        assert_eq!(cbor.unwrap(), wanted.into_vec());
     }
 
     #[test]

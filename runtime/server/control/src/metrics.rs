@@ -141,7 +141,6 @@ const AGENTS: &[Metric<AgentInfo>] = &[
         Some(a.failed_attempts as f64)
     }),
     ("letters", Kind::Gauge, "Letters that wait.", |a| Some(a.letters as f64)),
-    ("letters_limit", Kind::Gauge, "Letters that are kept.", |a| Some(a.max_letters as f64)),
     ("dropped_total", Kind::Counter, "Triggers dropped since the queue was full.", |a| {
         Some(a.dropped as f64)
     }),

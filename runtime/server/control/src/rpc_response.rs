@@ -27,8 +27,6 @@ pub(super) enum Waited {
 struct Received {
     answers: Vec<Box<RawValue>>,
     pending: Option<Pending>,
-    #[serde(default)]
-    capped: bool,
 }
 
 #[derive(Deserialize)]
@@ -38,9 +36,8 @@ struct Pending {
 }
 
 pub(super) fn respond(call: Answered, waited: Option<Waited>) -> Response {
-    let Answered { answers, mut index, is_replayed, is_capped } = call;
+    let Answered { answers, mut index, is_replayed } = call;
     let (status, more) = match waited {
-        None if is_capped => (StatusCode::OK, r#","capped":true"#.to_owned()),
         None => (StatusCode::OK, String::new()),
         Some(Waited::Result(Ok(result))) => {
             index = index.max(result.index);
@@ -81,13 +78,11 @@ pub(super) async fn receive(
     if !head.status.is_success() {
         return Err(serde_json::from_slice(&body).unwrap_or_else(|_| broken()));
     }
-    let Received { answers, pending, capped } =
-        serde_json::from_slice(&body).map_err(|_| broken())?;
+    let Received { answers, pending } = serde_json::from_slice(&body).map_err(|_| broken())?;
     let index = head.headers.get(INDEX).and_then(|it| it.to_str().ok()?.parse().ok());
     let answered = Answered {
         answers: answers.iter().map(|it| it.get().to_owned()).collect(),
         index: index.ok_or_else(broken)?,
-        is_capped: capped,
         is_replayed: head.headers.contains_key(REPLAYED),
     };
     let read = |Pending { name, inputs }| Rpc {

@@ -11,7 +11,7 @@ use synod_api::{
 use synod_capability::Role::{Admin, Read};
 use synod_capability::{ApiError, JsonBody, QueryInSpace, Routes};
 use synod_node::members::{changing, recovering, tickets, voters};
-use synod_node::{Node, log, status};
+use synod_node::{Node, copies, log, status};
 
 pub(super) fn router() -> Routes<Node> {
     Routes::new()
@@ -47,14 +47,25 @@ async fn create(
     State(node): State<Node>,
     JsonBody(request): JsonBody<CreateSpace>,
 ) -> Reply<Members> {
-    Ok(Json(node.memberships.create(&request.name, request.separate).await?))
+    let CreateSpace { name, separate } = request;
+    Ok(Json(match node.cluster.as_ref().filter(|it| it.lacks(&name) && !separate) {
+        Some(cluster) => {
+            cluster.form().await?;
+            node.memberships.roster(Some(&name)).await?.list().await?
+        }
+        None => node.memberships.create(&name, separate).await?,
+    }))
 }
 
 async fn join(State(node): State<Node>, JsonBody(request): JsonBody<JoinSpace>) -> Reply<Members> {
     let JoinSpace { ticket, name, observe } = request;
     Ok(Json(match observe {
         true => node.memberships.observe(&ticket, name.as_deref()).await?,
-        false => node.memberships.join(&ticket, name.as_deref()).await?,
+        false => {
+            let mut members = node.memberships.join(&ticket, name.as_deref()).await?;
+            members.remarks.extend(copies::after_joining(&node, &members.space).await);
+            members
+        }
     }))
 }
 
@@ -93,12 +104,16 @@ async fn change(
         let text = format!("unknown action {what:?} for a member: use promote, remove or transfer");
         return Err(ApiError::new(Code::NotFound, text));
     }
+    if what == "remove" {
+        copies::before_removal(&node, space.as_deref(), Some(&request.member)).await?;
+    }
     let roster = node.memberships.roster(space.as_deref()).await?;
     Ok(Json(changing::change_member(&roster, &what, &request.member).await?))
 }
 
 async fn leave(State(node): State<Node>, name: InPath) -> Reply<LeftSpace> {
     let Path(name) = name?;
+    copies::before_removal(&node, Some(&name), None).await?;
     Ok(Json(LeftSpace { aside: node.memberships.leave(&name).await? }))
 }
 

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod cluster_config;
+pub mod copies;
 mod joining;
 pub mod log;
 pub mod log_level;
@@ -46,11 +47,11 @@ use spaces::opening::check_spaces_differ;
 pub use start::{Copied, NodeConfig, StartError};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 pub use stop::Stop;
 use synod_bridge::IDENTITY_FILE;
-use synod_capability::Part;
+use synod_capability::{Host, Part};
 use synod_context::{Accept, check_node_grants};
 use synod_space::{Space, rates};
 use synod_store::cgroup::memory_limit;
@@ -82,6 +83,8 @@ pub struct Jobs {
     pub cluster: Option<Arc<Cluster>>,
     /// Whether the agent for which it was started has yet to run.
     pub awaits_agent: AtomicBool,
+    /// The node as its parts see it, once they have been resumed.
+    host: OnceLock<Arc<dyn Host>>,
     /// What has to end before the spaces are closed.
     tasks: Mutex<JoinSet<()>>,
     /// Its connection to peers.
@@ -236,6 +239,7 @@ impl Node {
             stop,
             cluster,
             awaits_agent: config.awaits_agent.into(),
+            host: OnceLock::new(),
             tasks: Mutex::default(),
             network,
             logs: Logs::default(),

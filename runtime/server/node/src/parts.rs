@@ -1,5 +1,6 @@
 //! The capabilities of a node, and the interface that it offers them.
 
+use super::copies::complete;
 use super::outcome::stopping_error;
 use super::spaces::left_keys::destroy_left_keys;
 use super::{Jobs, Node};
@@ -10,7 +11,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, GoalRequest, Members, RunRequest, Solved, error};
 use synod_capability::{
-    Call, Capability, Courier, Host, Part, PrepareSpace, PrivateNetwork, SolveResult, SolvedGoal,
+    Call, Capability, Copies, Courier, Host, Part, PrepareSpace, PrivateNetwork, SolveResult,
+    SolvedGoal,
 };
 use synod_context::{Capabilities, Solving};
 use synod_goals::TermGoal;
@@ -36,6 +38,7 @@ pub fn host(node: &Node) -> Arc<dyn Host> {
 }
 
 pub(super) async fn resume(node: &Node) {
+    node.host.get_or_init(|| host(node));
     node.agents.set_capabilities(Arc::new(Handle(Arc::downgrade(&node.0))));
     let resumed = node.parts.iter().map(|part| Arc::clone(part).resume(host(node)));
     join_all(resumed).await;
@@ -159,6 +162,11 @@ impl Host for Handle {
     ) -> BoxFuture<'static, Result<Members, ErrorBody>> {
         let node = self.node();
         Box::pin(async move { node?.memberships.add_prepared(&name, prepare).await })
+    }
+
+    fn complete(&self, space: Space, copies: Copies) -> BoxFuture<'static, Result<(), ErrorBody>> {
+        let node = self.node();
+        Box::pin(async move { complete(&node?, &space, copies).await })
     }
 
     fn destroy_left_keys(&self, space: Space) -> BoxFuture<'static, Result<(), ErrorBody>> {

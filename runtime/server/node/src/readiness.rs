@@ -1,6 +1,7 @@
 //! Collects what [`synod_core::readiness`] decides from. Every route, verb and metric that says "ready" asks here.
 
 use super::Node;
+use super::copies::why_unready;
 use futures_util::future::join_all;
 use std::sync::atomic::Ordering;
 use synod_api::Ready;
@@ -11,7 +12,14 @@ use synod_supervisor::{observe_agents, placement};
 
 /// Whether this node can serve a request, and why not.
 pub async fn ready(node: &Node) -> Ready {
-    let why: Vec<String> = observe(node).await.reasons().iter().map(Reason::to_string).collect();
+    let mut why: Vec<_> = observe(node).await.reasons().iter().map(Reason::to_string).collect();
+    // Only a node that has caught up knows which blobs it needs. Once it is ready, the next replica may be replaced.
+    if why.is_empty() {
+        let open = node.spaces.all();
+        why.extend(
+            join_all(open.values().map(|it| why_unready(node, it))).await.into_iter().flatten(),
+        );
+    }
     Ready { ready: why.is_empty(), why }
 }
 

@@ -10,7 +10,9 @@ use synod_api::hex::hex;
 use synod_api::{ObservedInfo, SpaceInfo, near};
 use synod_core::apply::{MAX_AGENTS, MAX_MODULES, State};
 use synod_core::kb::MAX_PREDICATES;
+use synod_core::migration::SHAPES;
 use synod_core::registry::Registry;
+use synod_store::past::IMPORTS;
 
 /// How long a write may take before it is warned of.
 const SLOW_WRITE: Duration = Duration::from_secs(5);
@@ -28,12 +30,13 @@ impl Space {
             let read_sizes = |state: &State| {
                 let sizes =
                     [state.kb().predicates().len(), state.agents().len(), state.modules().len()];
-                let imports = synod_core::kb::Indicator::new(synod_store::past::IMPORTS, 5);
+                let notes = [(IMPORTS, 5), (IMPORTS, 3), (IMPORTS, 1), (SHAPES, 1)];
+                let notes = notes.map(|(name, arity)| synod_core::kb::Indicator::new(name, arity));
                 let len = |of| state.kb().predicate(&of).map_or(0, |it| it.len());
                 let [calls, deliveries] = synod_core::receipt::Kind::ALL.map(|it| it.predicate());
-                let own = [synod_core::agenda::predicate(), calls, deliveries, imports];
-                let own: usize =
-                    own.into_iter().chain(Registry::ALL.map(Registry::predicate)).map(len).sum();
+                let own =
+                    [synod_core::agenda::predicate(), calls, deliveries].into_iter().chain(notes);
+                let own: usize = own.chain(Registry::ALL.map(Registry::predicate)).map(len).sum();
                 (
                     state.index(),
                     state.time(),

@@ -170,7 +170,8 @@ impl Proposer {
             }
             why => why,
         })?;
-        self.raise_if_alone(level)
+        let is_fifth = self.shared.is_alone && Command::is_meant_for_fifth_level(command);
+        self.raise_if_alone(if is_fifth { Level::FIFTH } else { level })
     }
 
     /// Raises a space without members before a command that needs a level. Most commands show that themselves.

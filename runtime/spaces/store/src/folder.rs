@@ -342,10 +342,13 @@ pub fn genesis_id(folder: &Path) -> Result<[u8; 32], FolderError> {
 }
 
 /// Whether a space has begun from a backup, an export or a copy of a folder. Its original may have come further.
+///
+/// A node that joins a space writes the same genesis as an import. A restored space with members has a generation instead.
 pub fn is_from_copy(folder: &Path) -> bool {
     let genesis = fs::read(folder.join("genesis.json")).ok();
     let genesis = genesis.and_then(|it| serde_json::from_slice::<serde_json::Value>(&it).ok());
-    genesis.is_some_and(|it| it.get("imported").is_some()) || folder.join(files::RESTORED).exists()
+    let is_imported = genesis.is_some_and(|it| it.get("imported").is_some());
+    is_imported && !joining::has_membership(folder) || folder.join(files::RESTORED).exists()
 }
 
 /// Writes the genesis of an imported space to an empty folder.

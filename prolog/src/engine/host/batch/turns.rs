@@ -40,6 +40,14 @@ pub(super) fn evaluate_list(host: &mut Host) {
             break;
         }
         let has_refused = handled.is_ok() && host.run.refusal.is_some();
+        let is_plain = is_own_workflow.is_none() && !host.batch.is_past_call() && !has_refused;
+        if is_plain && let Some(why) = final_failure(host, &*evaluator, &handled) {
+            print(evaluator.take_output().as_bytes());
+            match handler_ended(host, Some(why)) {
+                Ok(Reply::Done) => continue,
+                _ => break,
+            }
+        }
         // The machine reports an error, and finds its place.
         let fallback = match handled {
             Err(_) => Some(Fallback::Call(evaluator.culprit())),
@@ -52,12 +60,16 @@ pub(super) fn evaluate_list(host: &mut Host) {
                 .map(|_| Fallback::Error),
         };
         if let Some(why) = fallback {
+            let has_failed = !matches!(why, Fallback::Call(_));
             host.fallbacks.blame(why);
             host.run.refusal = None;
             host.handler.undo(&mut host.run, &mut host.facts);
             host.taking.rewind(true);
             host.costs.restart_run();
             start_run(host);
+            if has_failed {
+                host.handler.note_earlier_failure();
+            }
             break;
         }
         let output = evaluator.take_output();
@@ -91,6 +103,25 @@ pub(super) fn evaluate_list(host: &mut Host) {
         start_handler(host);
     }
     host.evaluator = Some(evaluator);
+}
+
+/// Returns why a handler has not succeeded, unless the machine is to run it again. In a flood of bad events there is no time to
+/// find places, and a second run would only make each of them several times as dear as a good one.
+fn final_failure(
+    host: &mut Host,
+    evaluator: &dyn Evaluator,
+    handled: &Result<Handled, Beyond>,
+) -> Option<String> {
+    let why = match handled {
+        Ok(Handled::Failed) if host.locating.is_exhausted() => {
+            host.handler.note_failure();
+            "failed".to_owned()
+        }
+        Ok(Handled::Threw) if host.locating.is_exhausted() => evaluator.thrown()?.to_string(),
+        _ => return None,
+    };
+    host.handler.note_failure_in_evaluator();
+    Some(why)
 }
 
 fn evaluate_once(

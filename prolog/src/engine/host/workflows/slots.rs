@@ -71,6 +71,7 @@ pub(super) fn use_slot(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
             let pattern = host.workflows.slots.pattern(key, slot, Some(take(pattern)));
             return Ok(Reply::Term(Term::integer(host.facts.count(pattern)?)));
         }
+        R::OwedBy(key, id) => return owed_by(host, key, id).map(found),
         R::Runs(key) => {
             let page = host.facts.find_here(host.workflows.slots.pattern(
                 key,
@@ -133,6 +134,18 @@ pub(super) fn use_slot(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
         _ => return Err(unknown(request.name())),
     }
     Ok(Reply::Done)
+}
+
+/// Returns the name of the newest compensation that a branch, or one below it, has registered.
+fn owed_by(host: &mut Host, key: &Term, id: &Term) -> Result<Option<Term>, Ball> {
+    let (slot, id) = (Term::atom("compensation"), encoded(id)?);
+    let all = host.workflows.slots.facts_in(&mut host.facts, key, &slot, usize::MAX)?;
+    Ok(all.iter().find_map(|Found { fact, .. }| {
+        // The name is Id-N-Number, and the first argument of an id is that of the parent.
+        let name = shape::argument(shape::argument(fact, 3)?, 4)?;
+        let mut ids = std::iter::successors(Some(name), |it| shape::argument(it, 1)).skip(2);
+        ids.any(|it| *it == *id).then(|| Term::decode(name).ok())?
+    }))
 }
 
 /// Returns what the idempotency key of an activity follows from. For that of a workflow it is the workflow's start, and the

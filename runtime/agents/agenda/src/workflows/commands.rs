@@ -1,7 +1,7 @@
 //! The commands of operators. The library ignores one that does not apply, so each is checked before and after its transaction.
 
-use super::listing::{check_key, find};
-use super::stored::runs_of;
+use super::listing::{check_key, find, keeper_of_signals};
+use super::stored::{Run, runs_of};
 use super::watch::Watch;
 use super::words::short;
 use crate::declared::leading_claims;
@@ -33,6 +33,8 @@ pub struct Prepared {
     command: WorkflowCommand,
     /// The mail that the transaction leaves, as it is shown.
     mail: String,
+    /// Whether it drops the signals for a workflow that was never started.
+    is_for_signals: bool,
 }
 
 impl Prepared {
@@ -64,6 +66,12 @@ impl Prepared {
                      with a capital letter",
                     );
                 }
+                (Signal, Some(it)) if !it.is_data() => {
+                    return bad(
+                        "the signal has a variable, which matches anything: quote a name that \
+                         begins with a capital letter",
+                    );
+                }
                 (Start, Some(goal)) => ("start_workflow", goal, "start".to_owned()),
                 (Signal, Some(it)) => {
                     ("signal_workflow", it.clone(), short(&Term::structure("signal", [it])))
@@ -76,7 +84,13 @@ impl Prepared {
                 (Drop, None) => plain("drop"),
             };
             catch_up(space).await?;
-            let (agent, test) = if command == Start {
+            let is_unused = command == Drop
+                && find(space, agent, &key).await.is_err_and(|why| why.code == Code::NotFound);
+            let keeper = if is_unused { keeper_of_signals(space, agent, &key).await } else { None };
+            let is_for_signals = keeper.is_some();
+            let (agent, test) = if let Some(keeper) = keeper {
+                (keeper, "\\+")
+            } else if command == Start {
                 (starter(space, agent).await?, "\\+")
             } else {
                 let found = find(space, agent, &key).await?;
@@ -92,7 +106,7 @@ impl Prepared {
             let goal = format!(
                 "{test} (synod:workflow_status({of}, _Status), atom(_Status)), synod:{predicate}({of}, {argument})"
             );
-            Ok(Self { agent, goal, key, command, mail })
+            Ok(Self { agent, goal, key, command, mail, is_for_signals })
         })
     }
 
@@ -104,6 +118,9 @@ impl Prepared {
                 Code::Exists,
                 format!("the workflow {key} is already running, so nothing was started"),
             ),
+            _ if self.is_for_signals => {
+                error(Code::Refused, format!("the workflow {key} has started meanwhile"))
+            }
             _ => error(Code::Refused, format!("the workflow {key} has ended meanwhile")),
         }
     }
@@ -120,6 +137,11 @@ impl Prepared {
         };
         if !space.wait_for_index(index).await {
             return Err(unseen());
+        }
+        if self.is_for_signals {
+            let run = Run::never_started(self.key.clone(), space.time());
+            let workflow = super::view::outline(&self.agent, &run, index);
+            return Ok(WorkflowCommanded { index, is_read: true, setback: None, workflow });
         }
         let name = self.agent.clone();
         let is_held = space.read_state(move |state| {
@@ -190,6 +212,8 @@ async fn starter(space: &Space, only: Option<&str>) -> Result<String, ErrorBody>
 fn objection(command: WorkflowCommand, it: &WorkflowInfo) -> Option<String> {
     let is_ending = it.branches.first().is_some_and(|root| root.phase == "ending");
     let is_compensating = it.compensates_for.is_some();
+    // The loser of a race compensates while the workflow goes on.
+    let is_undoing = it.branches.iter().any(|it| it.phase == "compensating" && it.parked.is_some());
     Some(match (command, &it.result) {
         (_, Some(result)) => format!("has already ended with {}", result.text),
         (Cancel | Abort | Signal, _) if is_ending => "is done, and only the handler of its end is parked: resume it".to_owned(),
@@ -197,7 +221,7 @@ fn objection(command: WorkflowCommand, it: &WorkflowInfo) -> Option<String> {
         // The event of a piece of mail may have been lost, and a resume sends it again.
         (Resume, _) if !it.mail.is_empty() || !it.dead_letters.is_empty() => return None,
         (Resume | Skip, _) if it.status != Parked => format!("is not parked: it is {}", it.status.name()),
-        (Skip, _) if !is_ending && !is_compensating => {
+        (Skip, _) if !is_ending && !is_compensating && !is_undoing => {
             "is not parked in a compensation or in the handler of its end, so nothing can be skipped: resume or cancel it".to_owned()
         }
         _ => return None,

@@ -165,6 +165,20 @@ pub(super) async fn find(
     Err(why)
 }
 
+/// Returns the first agent that keeps signals for a key without a workflow.
+pub(super) async fn keeper_of_signals(
+    space: &Space,
+    agent: Option<&str>,
+    key: &Term,
+) -> Option<String> {
+    for agent in agents(space, agent).await.ok()? {
+        if !view::early_signals(space, &agent, key).await.is_empty() {
+            return Some(agent);
+        }
+    }
+    None
+}
+
 fn unknown(space: &Space, key: &Term) -> ErrorBody {
     let (key, space) = (short(key), space.name());
     let text = format!(

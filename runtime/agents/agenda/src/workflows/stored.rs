@@ -60,6 +60,14 @@ pub struct Run {
 }
 
 impl Run {
+    /// Returns what is shown for a key whose signals were dropped at a time, before any start.
+    pub(super) fn never_started(key: Term, micros: u64) -> Self {
+        let result = Term::structure("error", [Term::atom("dropped")]);
+        let state = Term::structure("ended", [Term::Float(micros as f64 / 1e6), result]);
+        let (subject, goal) = (Term::atom(NOBODY), Term::atom("true"));
+        Self { key, subject, status: WorkflowStatus::Ended, goal, state }
+    }
+
     /// Reads the fact of a workflow. Returns `None` for any other term.
     pub fn read(fact: &Term) -> Option<Self> {
         let [key, subject, status, run] = parts(fact).1 else { return None };

@@ -165,9 +165,13 @@ impl View<'_> {
     fn branches(&mut self) -> Vec<WorkflowBranch> {
         let mut parked: Vec<Term> =
             self.values("parked").iter().filter_map(|it| it.parts().next().cloned()).collect();
-        let (mut found, mut open) = (Vec::new(), vec![Term::Integer(0)]);
+        // The losers of a race are below no branch any more.
+        let (mut found, mut open) = (Vec::new(), self.values("loser"));
+        open.reverse();
+        open.push(Term::Integer(0));
         for _ in 0..self.max * PROBES_PER_BRANCH {
             let Some(id) = open.pop_if(|_| found.len() < self.max) else { break };
+            open.retain(|it| *it != id);
             parked.retain(|it| *it != id);
             found.extend(self.branch(&id, &mut open));
         }

@@ -41,6 +41,7 @@ pub(super) fn wait(wait: &Term) -> String {
             _ => "a goal that was written inside await_all/1, await_first/1 or compensate/1 stays as it was given".to_owned(),
         },
         ("stop", []) => "its cancellation".to_owned(),
+        ("losers", []) => "the compensations of the goals that have lost a race".to_owned(),
         ("ready", []) => "its turn".to_owned(),
         _ => short(wait),
     }

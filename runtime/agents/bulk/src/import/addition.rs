@@ -1,9 +1,11 @@
 //! Adds facts: one transaction after another, each of which moves the import's [progress].
 
+use super::magnitudes::Magnitudes;
 use super::present::Present;
 use super::progress::{self, Progress};
 use super::rows::Rows;
 use super::shapes::{self, MAX_NAMED};
+use super::sources::Source;
 use crate::staging::batches::{self, Batch, MAX_ATTEMPTS, MAX_BYTES};
 use crate::staging::{Guard, Hold};
 use std::collections::BTreeSet;
@@ -11,8 +13,10 @@ use std::mem::take;
 use synod_api::stopping;
 use synod_api::{Code, ErrorBody, ImportMode, ImportQuery, ImportedFacts, error};
 use synod_core::command::{Draft, Op};
-use synod_core::kb::End;
+use synod_core::kb::{End, Indicator, Kb};
 use synod_core::{invariant, spellings};
+use synod_json::Type;
+use synod_prolog::invariant::relation::{in_space, predicate};
 use synod_space::Space;
 use synod_space::newest::catch_up;
 use synod_term::spelling::is_spelled;
@@ -26,9 +30,15 @@ pub(super) async fn add(
     query: ImportQuery,
     mut rows: Rows,
 ) -> Result<ImportedFacts, ErrorBody> {
-    let first = rows.peek(START_BYTES).await?.len();
+    let first = rows.peek(START_BYTES).await?;
+    let file = query.file.as_ref().zip(first.first());
+    let source = file.map(|(path, row)| Source::new(path, &row.predicate, &query.id));
+    let first = first.len();
     let mut import = Import {
         space,
+        source,
+        is_noted: false,
+        keyed: None,
         start: rows.hash_with(first),
         starts: (1..=first).map(|len| rows.hash_with(len)).collect(),
         query,
@@ -61,7 +71,6 @@ pub(super) async fn add(
     if let Some(present) = &rows.present {
         others.iter_mut().for_each(|(of, len)| *len = present.others(of));
     }
-    // A file whose beginning has changed passes for a new one.
     others
         .retain(|(of, len)| added > 0 && !has_resumed && *len > 0 && rows.predicates.contains(of));
     warnings.extend(others.iter().take(MAX_NAMED).map(|(of, len)| {
@@ -76,6 +85,11 @@ pub(super) async fn add(
 struct Import<'a> {
     space: &'a Space,
     query: ImportQuery,
+    source: Option<Source>,
+    /// Whether a transaction has noted its source.
+    is_noted: bool,
+    /// If it refuses what is ambiguous: the predicates with a unique key, whose rows never are.
+    keyed: Option<BTreeSet<Indicator>>,
     start: String,
     /// The starts that the file had if it was shorter than its start, and then that.
     starts: Vec<String>,
@@ -100,10 +114,14 @@ impl Import<'_> {
     async fn run(&mut self) -> Result<(), ErrorBody> {
         let (mut inherited, (found, _)) = (None, self.progress().await?);
         let continues_again = found.as_ref().is_some_and(|(_, it)| it.is_again);
-        let looks_at_facts = self.query.mode == ImportMode::Missing;
+        let looks_at_facts = self.query.mode != ImportMode::New;
         let compares = looks_at_facts && !self.query.again && !continues_again;
         // After the progress, so that these facts include those that the progress counts.
         self.rows.present = compares.then(|| Present::new(self.space));
+        if compares && self.query.mode == ImportMode::Unambiguous {
+            let keyed = self.space.read_state(|state| keyed(state.kb()));
+            self.keyed = Some(keyed.await.ok_or_else(stopping)?);
+        }
         if let Some((order, progress)) = found {
             let (is_own, is_done) = (progress.id == self.query.id, progress.is_done());
             if is_own && progress.count != self.query.count {
@@ -116,12 +134,22 @@ impl Import<'_> {
                 false => is_done && is_undone,
             };
             self.query.again |= continues_again;
+            let earlier = progress.id.clone();
+            let is_other_file =
+                is_done && self.is_source(move |it, kb| !it.was_of(kb, &earlier)).await?;
             // The same facts were checked before the first of them was written.
-            if !begins_anew && is_own && (is_done && !compares || self.query.check) {
+            if !begins_anew
+                && !is_other_file
+                && is_own
+                && (is_done && !compares || self.query.check)
+            {
                 return Ok(());
             }
             if !begins_anew {
                 let lacking = self.skip(&progress).await?;
+                if is_other_file && self.lacks_key() {
+                    return Err(other_file(&progress));
+                }
                 self.began = progress.index;
                 // A program may have changed some imported facts. The import then goes on, and does not undo that.
                 self.gone = if compares { lacking } else { 0 };
@@ -132,14 +160,60 @@ impl Import<'_> {
             }
             inherited = Some(order);
         }
+        if !self.has_resumed
+            && self.lacks_key()
+            && self.is_source(Source::has_changed).await?
+            && !self.has_no_facts().await?
+        {
+            return Err(edited());
+        }
         while self.rows.position < self.query.count {
             match self.query.check {
-                true if self.guard.is_full() => break,
+                true if self.guard.is_full() && self.keyed.is_none() => break,
+                true if self.guard.is_full() => {
+                    let len = self.refuse_equal().await?;
+                    self.advance(len);
+                }
                 true => self.rehearse().await?,
                 false => self.write(inherited).await?,
             }
         }
         Ok(())
+    }
+
+    /// Whether it refuses what is ambiguous, and its file passes a test.
+    async fn is_source(
+        &mut self,
+        test: impl FnOnce(&Source, &Kb) -> bool + Clone + Send + 'static,
+    ) -> Result<bool, ErrorBody> {
+        let Some(source) = self.keyed.as_ref().and(self.source.clone()) else { return Ok(false) };
+        self.space.read_state(move |state| test(&source, state.kb())).await.ok_or_else(stopping)
+    }
+
+    /// Whether it refuses what is ambiguous, and has met a predicate without a unique key.
+    fn lacks_key(&self) -> bool {
+        self.keyed.as_ref().is_some_and(|keyed| !self.rows.predicates.is_subset(keyed))
+    }
+
+    /// Refuses a next row that may be a fact of the space, or another one like it. Returns how many rows it has looked at.
+    async fn refuse_equal(&mut self) -> Result<usize, ErrorBody> {
+        let rows = self.rows.peek(self.batch_bytes).await?;
+        let equal = self.keyed.as_ref().and_then(|keyed| {
+            rows.iter().find(|row| row.is_present && !keyed.contains(&row.predicate))
+        });
+        let (len, equal) = (rows.len(), equal.map(|row| (row.line, row.predicate.clone())));
+        let Some((line, of)) = equal else { return Ok(len) };
+        // Another request may have begun to add this very file.
+        if self.query.check && self.progress().await?.0.is_some_and(|it| it.1.id == self.query.id) {
+            self.keyed = None;
+            return Ok(len);
+        }
+        let why = format!(
+            "line {line}: the space already has this fact of {of}, which has no unique key: use \
+             --only-new if equal rows all count, --missing to skip them, or --update or --replace \
+             if the file corrects the facts"
+        );
+        Err(error(Code::Exists, why))
     }
 
     /// Whether the predicates of the first rows are empty, as after a `retractall/1`.
@@ -185,6 +259,7 @@ impl Import<'_> {
     /// Returns how many of the next rows make a transaction that keeps the invariants.
     async fn admit(&mut self) -> Result<usize, ErrorBody> {
         self.refuse_migrated().await?;
+        self.refuse_equal().await?;
         let left = self.query.count - self.rows.position;
         let rows = self.rows.peek(self.batch_bytes).await?;
         let admitted =
@@ -259,6 +334,7 @@ impl Import<'_> {
             }
             match batches::commit(space, draft).await? {
                 Batch::Written(_) => {
+                    self.is_noted = true;
                     self.advance(len);
                     return Ok(());
                 }
@@ -293,6 +369,13 @@ impl Import<'_> {
             spellings::normalize(&mut ops);
             self.has_lost_spellings = true;
         }
+        let magnitudes = Magnitudes::of(rows);
+        let source = self.source.clone().filter(|_| !self.is_noted);
+        let notes = self.space.read_state(move |state| {
+            let source = source.into_iter().flat_map(|it| it.note(state.kb()));
+            source.chain(magnitudes.assertion(state.kb())).collect::<Vec<_>>()
+        });
+        ops.extend(notes.await.ok_or_else(stopping)?);
         let progress = Progress {
             id: self.query.id.clone(),
             start: self.start.clone(),
@@ -309,6 +392,30 @@ impl Import<'_> {
         let reads = self.guard.reads.union(&reads.into_iter().collect()).copied().collect();
         Ok(Draft { version, reads, ops })
     }
+}
+
+/// Returns the predicates of which no two facts can be equal. A unique key ignores facts that have `null` in it.
+fn keyed(kb: &Kb) -> BTreeSet<Indicator> {
+    let relations = in_space(kb).into_iter().map(|(_, relation)| relation).filter(|it| {
+        let is_required = |n: &usize| !matches!(it.record.columns[*n].kind, Type::Optional(_));
+        it.unique.iter().any(|key| key.iter().all(is_required))
+    });
+    relations.map(|it| predicate(&it)).collect()
+}
+
+fn edited() -> ErrorBody {
+    let why = "a file of this name was imported with other rows: use --update or --replace if this \
+         one corrects it, --only-new to add all its rows, or --missing to add those that the space \
+         lacks";
+    error(Code::Exists, why)
+}
+
+fn other_file(Progress { count, .. }: &Progress) -> ErrorBody {
+    let why = format!(
+        "another file with {count} facts was imported, and this one begins with the same rows: \
+         use --only-new if it is that file, or --again if its rows all count"
+    );
+    error(Code::Exists, why)
 }
 
 fn other_facts(progress @ Progress { done, count, .. }: &Progress) -> ErrorBody {

@@ -3,11 +3,13 @@
 
 mod addition;
 mod difference;
+pub mod magnitudes;
 mod present;
 mod progress;
 mod revision;
 mod rows;
 mod shapes;
+mod sources;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -47,7 +49,9 @@ async fn write(
     catch_up(space).await?;
     let rows = Rows::new(body, query.count);
     match query.mode {
-        ImportMode::New | ImportMode::Missing => addition::add(space, query, rows).await,
+        ImportMode::New | ImportMode::Missing | ImportMode::Unambiguous => {
+            addition::add(space, query, rows).await
+        }
         ImportMode::Replace | ImportMode::Update => {
             revision::revise(peers, space, &query, rows).await
         }

@@ -10,7 +10,7 @@ use synod_store::past::IMPORTS;
 use synod_term::{Term, shape};
 
 /// The most imports that a space remembers. A further one replaces the oldest.
-const MAX_IMPORTS: usize = 100_000;
+pub(super) const MAX_IMPORTS: usize = 100_000;
 /// Stands before the hash of an unfinished import that adds its facts once more.
 const AGAIN: char = '+';
 

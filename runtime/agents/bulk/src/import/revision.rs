@@ -4,7 +4,9 @@
 //! to the scratch stage, and one exchange puts them in place. That restarts the engines of the space.
 
 use super::difference::{Difference, Key};
+use super::magnitudes::Magnitudes;
 use super::rows::Rows;
+use super::sources::Source;
 use super::{present, shapes};
 use crate::staging::batches::{self, Batch, MAX_BYTES, MAX_FACTS};
 use crate::staging::scratch::{self, Sweep};
@@ -18,9 +20,9 @@ use std::future::ready;
 use std::sync::Arc;
 use synod_api::stopping;
 use synod_api::{Code, ErrorBody, ImportMode, ImportQuery, ImportedFacts, error};
-use synod_core::command::{Exchange, MAX_DECLARATIONS, Op};
+use synod_core::command::{Draft, Exchange, MAX_DECLARATIONS, Op};
 use synod_core::invariant;
-use synod_core::kb::{End, Indicator, key};
+use synod_core::kb::{End, Indicator, Kb, key};
 use synod_core::level::Level;
 use synod_core::migration::marks;
 use synod_core::subject::FORGOTTEN;
@@ -51,6 +53,13 @@ pub(super) async fn revise(
     let (all, has_lost_spellings) = receive(space, &mut rows).await?;
     let (predicates, is_check) = (&rows.predicates, query.check);
     let key = key_of(space, query, predicates).await?.map(Arc::new);
+    let magnitudes = Magnitudes::of(all.values().flatten());
+    // Without an id, so that a file which is revised each day is noted once.
+    let source =
+        query.file.as_ref().zip(predicates.first()).map(|(it, of)| Source::new(it, of, ""));
+    if !is_check {
+        note(space, move |kb| Vec::from_iter(magnitudes.assertion(kb))).await?;
+    }
     let hold = scratch::hold(space).writing(predicates);
     let mut revision =
         Revision { peers, space, predicates, rows: Arc::new(all), key, began, is_check, hold };
@@ -62,9 +71,32 @@ pub(super) async fn revise(
         }
     };
     drop(revision);
+    if let Some(source) = source.filter(|_| !is_check) {
+        note(space, move |kb| source.note(kb)).await?;
+    }
     let warnings = shapes::warnings(space, predicates, has_lost_spellings).await?;
     let index = space.feed().applied();
     Ok(ImportedFacts { added: done.added, skipped: 0, index, warnings, revised: Some(done.counts) })
+}
+
+/// Commits what an import notes beside its facts, if that is anything.
+async fn note(
+    space: &Space,
+    ops: impl Fn(&Kb) -> Vec<Op> + Clone + Send + 'static,
+) -> Result<(), ErrorBody> {
+    for _ in 0..batches::MAX_ATTEMPTS {
+        let ops = ops.clone();
+        let look = space.read_state(move |state| Draft {
+            version: state.index(),
+            reads: Vec::new(),
+            ops: ops(state.kb()),
+        });
+        let draft = look.await.ok_or_else(stopping)?;
+        if draft.ops.is_empty() || batches::commit(space, draft).await?.index()?.is_some() {
+            return Ok(());
+        }
+    }
+    Err(error(Code::Busy, "the import keeps conflicting with other writers: try again"))
 }
 
 fn predicate_in(text: &str) -> Result<Indicator, ErrorBody> {

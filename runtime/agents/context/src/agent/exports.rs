@@ -22,8 +22,6 @@ pub struct Exports {
     pub routes: Vec<(Signature, ExportInfo)>,
     /// The name in each `result/1`, by the predicate that has the option.
     results: BTreeMap<String, String>,
-    /// Each `answers/1`, with the predicate that has the option.
-    most_answers: Vec<(String, u64)>,
     /// One for each exported predicate.
     pub meters: Vec<Arc<Meter>>,
     /// The turn of the calls that run again only for the list of failures. Each that waits has a clone.
@@ -46,8 +44,7 @@ impl Exports {
             schema: it.column.schema(),
         };
         let mut all = Self::default();
-        for Export { predicate, about, to, writes, signature, result, answers } in exports {
-            all.most_answers.extend((answers > 0).then(|| (predicate.clone(), answers)));
+        for Export { predicate, about, to, writes, signature, result } in exports {
             all.results.extend(result.map(|it| (predicate.clone(), it)));
             let signature =
                 signature.and_then(|it| Signature::of(&Term::decode_spelled(&it).ok()?).ok());
@@ -77,12 +74,6 @@ impl Exports {
     /// Returns the typed export with a name.
     pub fn route(&self, name: &str) -> Option<&(Signature, ExportInfo)> {
         self.routes.iter().find(|it| it.0.name == name)
-    }
-
-    /// Whether a typed export is stopped at so many answers.
-    pub fn stops_at(&self, name: &str, answers: usize) -> bool {
-        let is_meant = |of: &String| self.route(name).is_some_and(|it| it.1.predicate == *of);
-        self.most_answers.iter().any(|(of, most)| *most == answers as u64 && is_meant(of))
     }
 
     /// Returns the route that has the result of an export.

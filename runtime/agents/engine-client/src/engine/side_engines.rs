@@ -42,6 +42,8 @@ pub struct SideEngines {
     pub is_deployed: AtomicBool,
     /// Whether this node will not get the deployed program.
     pub is_left_out: AtomicBool,
+    /// The index of the space when somebody last stopped the agent. Only a later deployment starts it again.
+    pub stopped_at: AtomicU64,
     /// Whether the node's owner has asked for the agent's own file since it was last deployed.
     pub wants_file: AtomicBool,
     /// Whether each node has an instance, which switches by itself.
@@ -63,6 +65,7 @@ impl Default for SideEngines {
             is_migrating: AtomicBool::new(false),
             is_deployed: AtomicBool::new(false),
             is_left_out: AtomicBool::new(false),
+            stopped_at: AtomicU64::new(0),
             wants_file: AtomicBool::new(false),
             is_instance: AtomicBool::new(false),
             live_solved: AtomicU64::new(0),

@@ -31,8 +31,6 @@ pub struct Doubts {
     pub skipped: Option<Position>,
     /// The events that were passed over since their handlers did not succeed. Agents note them, too, for the comparison.
     pub failed: BTreeSet<Position>,
-    /// The number of letters that were dropped for newer ones.
-    pub dropped_letters: u64,
     /// Whether `once_outside/2` has lacked the answer of its goal.
     pub lacks_answers: bool,
     /// The predicates that it has asked to watch. It is told of no change.

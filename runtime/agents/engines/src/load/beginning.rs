@@ -102,7 +102,7 @@ pub async fn warning_of_twin(
 }
 
 /// The replicated predicates that a program writes.
-fn written_facts(loaded: &Loaded) -> Vec<Indicator> {
+pub fn written_facts(loaded: &Loaded) -> Vec<Indicator> {
     let declared = loaded.declared.iter().map(|it| it.predicate.clone());
     declared.filter(|of| loaded.written.contains(&format!("{}/{}", of.name, of.arity))).collect()
 }

@@ -21,9 +21,9 @@ pub fn find<'a>(
         let removed_exports = dependents::of_exports(context, space, &name, &loaded.exports).await;
         let look = space
             .read_state(move |state| (shapes.orphans(state, &name), shapes.renames(state.kb())));
-        let (orphaned_facts, renames) = look.await.unwrap_or_default();
+        let (orphans, renames) = look.await.unwrap_or_default();
         Ok(DeployPlan {
-            orphaned_facts,
+            orphaned_facts: orphans.into_iter().map(|it| it.text).collect(),
             renames,
             removed_exports,
             unhandled,

@@ -4,6 +4,7 @@ pub mod beginning;
 pub mod first_events;
 mod fit;
 pub mod fitness;
+pub mod hazards;
 pub mod left_behind;
 mod repartition;
 mod reported;
@@ -150,6 +151,7 @@ pub fn load_agent<'a>(
                     sleep(BASE_RETRY_INTERVAL).await;
                 }
                 Ok((engine, mut loaded)) if handle.definition.has_shapes() => {
+                    hazards::check_undeployed(context, handle, &loaded).await?;
                     left_behind::add_warnings(context, handle, &mut loaded).await;
                     return Ok((engine, loaded));
                 }

@@ -15,7 +15,8 @@ use synod_programs::choice::{engine_in, overruled};
 use synod_programs::columns::Columns;
 use synod_programs::dialects::{check_datagram_forms, has_dialects, key_rule_of};
 use synod_programs::needs::Needs;
-use synod_programs::{LoadError, Loaded, warning};
+use synod_programs::notes::rules_in;
+use synod_programs::{LoadError, Loaded, texts_of, warning};
 use synod_prolog::frame::{self};
 use synod_prolog::reading::Reading;
 use synod_term::Term;
@@ -103,6 +104,7 @@ pub(super) async fn loaded(
         declared,
         invariants: invariants.into(),
         lacks_dialects,
+        rules: rules_in(|| texts_of(&files), &migrations),
         migrations,
         columns,
         needs,

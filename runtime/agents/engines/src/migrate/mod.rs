@@ -3,6 +3,7 @@
 //! All facts that the changed predicates are to have are written to the [scratch] stage, and one exchange puts them in place. Nothing
 //! that anybody reads changes before that command, so an attempt may end anywhere, and keeps no state on its node.
 
+pub mod notes;
 pub mod past_writes;
 mod rules;
 

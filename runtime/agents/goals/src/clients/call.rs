@@ -36,8 +36,6 @@ pub struct Answered {
     pub index: u64,
     /// Whether they are those of an earlier request with the same key.
     pub is_replayed: bool,
-    /// Whether they are as many as the export's `answers/1` allows, so that there may be more.
-    pub is_capped: bool,
 }
 
 /// Returns the export of a call, if its caller may use that.

@@ -276,7 +276,7 @@ fn goal_events(event: SideEvent, of: &Circumstances) -> Vec<GoalEvent> {
         }
         SideEvent::Threw { text, .. } if has_written => {
             let text = format!(
-                "{text}; what the goal had written is kept, since a query is no transaction"
+                "{text}; what transaction/1 or earlier pages of the goal had committed stays"
             );
             GoalEvent::Error(error(Code::Threw, text))
         }

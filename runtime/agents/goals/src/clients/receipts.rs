@@ -111,12 +111,7 @@ pub(super) async fn replayed(
         return Some(Err(error(Code::BadRequest, why)));
     }
     if receipt.kind == Kind::Delivery {
-        return Some(Ok(Answered {
-            is_capped: false,
-            answers: vec!["{}".to_owned()],
-            index,
-            is_replayed: true,
-        }));
+        return Some(Ok(Answered { answers: vec!["{}".to_owned()], index, is_replayed: true }));
     }
     if !(receipt.request ^ asked?.request).to_be_bytes().chunks(4).any(|half| half == [0; 4]) {
         return Some(Err(error(
@@ -125,7 +120,6 @@ pub(super) async fn replayed(
         )));
     }
     let answered = kept::answer_in(space, &receipt).map(|it| Answered {
-        is_capped: false,
         answers: vec![it.text],
         index,
         is_replayed: true,

@@ -41,6 +41,6 @@ impl Calls {
         }
         let goal = Asked::Typed(rpc.name, rpc.body);
         let (answers, found_at) = live::first(&self.context, &agent, goal, rpc.visitor).await?;
-        Ok(Answered { answers, index: index.max(found_at), is_replayed: false, is_capped: false })
+        Ok(Answered { answers, index: index.max(found_at), is_replayed: false })
     }
 }

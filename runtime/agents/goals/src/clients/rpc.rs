@@ -300,9 +300,7 @@ async fn collect(
         }
         all.answers.extend(answers.into_iter().map(|it| it.text));
         if let Some(index) = end {
-            let is_capped = matches!(&goal.text, GoalText::Typed { name, .. }
-                if goal.context.caller.is_some() && agent.status.routes().stops_at(name, all.answers.len()));
-            return Ok(Answered { index, is_capped, ..all });
+            return Ok(Answered { index, ..all });
         }
     }
 }

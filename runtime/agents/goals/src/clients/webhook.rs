@@ -85,6 +85,23 @@ impl Calls {
         })
     }
 
+    /// Lists a request whose body could not be read among its export's failures, if it has the headers of a sender. The
+    /// signature cannot be checked, so anybody may have sent it.
+    pub fn note_unread(&self, hook: &Webhook, is_too_large: bool) {
+        let Ok(agent) = self.loaded_agent(&hook.agent, hook.passed_by.as_ref()) else { return };
+        let is_meant = |(name, sender): &(String, Sender)| {
+            *name == hook.name && sender.scheme.is_used_in(&hook.headers)
+        };
+        if senders_of(&agent).iter().any(is_meant) {
+            let why = match is_too_large {
+                true => "the body is larger than 1 MiB: fetch the event from its sender",
+                false => "the body has not arrived whole or in time: have it sent again",
+            };
+            let call = metering::begin_route(&agent, &hook.name, Via::Webhook, Instant::now());
+            metering::list(&call, Outcome::Rejected, why);
+        }
+    }
+
     /// Returns who has signed a request. Otherwise the export's failures say why nobody has.
     async fn verify(&self, agent: &AgentHandle, hook: &Webhook) -> Option<(Sender, Delivery)> {
         let mut rejections = Vec::new();

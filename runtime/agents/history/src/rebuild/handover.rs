@@ -90,7 +90,7 @@ pub(super) async fn compare_work(
     if is_strict && !unmatched.is_empty() {
         let text = format!(
             "nothing has changed, because {}. See `synod rebuild diff {name}`. To swap anyway, run \
-             `synod rebuild accept {name}`",
+             `synod rebuild accept {name} --yes`",
             unmatched.join("; and ")
         );
         return Err(error(Code::Refused, text));

@@ -66,7 +66,7 @@ pub(super) async fn check(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<
     let text = format!(
         "nothing has changed, because {late}. Remove that declaration from {}, which can call an \
          exported predicate instead. If it derives nothing from these facts, swap with `synod \
-         rebuild accept {}`",
+         rebuild accept {} --yes`",
         late.agent, agent.definition.name
     );
     Err(error(Code::Refused, text))

@@ -1,5 +1,6 @@
 //! Compares and names the letters of an agent and its rebuild.
 
+use std::collections::BTreeSet;
 use synod_api::{ErrorBody, LetterInfo};
 use synod_context::AgentHandle;
 use synod_programs::errors::{is_error, is_no_outside};
@@ -13,7 +14,8 @@ pub(super) fn only_in<'a>(
     letters: &'a [LetterInfo],
     others: &'a [LetterInfo],
 ) -> impl Iterator<Item = &'a LetterInfo> {
-    letters.iter().filter(|it| others.iter().all(|other| other.position != it.position))
+    let others: BTreeSet<&str> = others.iter().map(|it| &*it.position).collect();
+    letters.iter().filter(move |it| !others.contains(&*it.position))
 }
 
 /// Returns the letters that only the rebuild has, without those that the exchange drops.

@@ -180,7 +180,6 @@ async fn describe(
     told.read_now.extend(met.unrepeated.names(Reason::Missing).filter(|it| *it == CLOCK).cloned());
     told.refused_calls.extend(met.refused);
     told.unwritten.extend(met.unwritten);
-    told.dropped_letters = Some(met.dropped_letters).filter(|count| *count > 0);
     let first_letter =
         letters::first_erring(&letters::added(&agents.letters, agent, rebuild).await?);
     told.first_error = met.skipped.map(|at| at.index).into_iter().chain(first_letter).min();

@@ -55,6 +55,9 @@ pub fn accept<'a>(
             reading::check_swap(&agent).await?;
             reading::declarations::check_rebuilt(&agent, &rebuild).await?;
         }
+        let kept = synod_prolog::invariant::relation::among(&rebuild.status.doubts().invariants);
+        synod_engines::migrate::notes::dropped_columns(&agent.space, name, kept, Vec::new())
+            .await?;
         swap(agents, agent, rebuild, is_strict).await
     })
 }
@@ -387,7 +390,7 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
     };
     let text = format!(
         "nothing has changed, because the previous facts may lack {why}. See `synod rebuild diff \
-         {name}`. To go back anyway, run `synod rebuild accept {name}`"
+         {name}`. To go back anyway, run `synod rebuild accept {name} --yes`"
     );
     Err(error(Code::Refused, text))
 }

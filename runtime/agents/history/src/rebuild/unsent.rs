@@ -44,7 +44,7 @@ pub(super) async fn check_all_sent(
     let text = format!(
         "nothing has changed, because the previous program's broadcasts and messages would never \
          be sent for {}. To send them, run `synod agent stop {name}`, then run {file} as {name} \
-         on the current facts. To go back anyway, run `synod rebuild accept {name}`",
+         on the current facts. To go back anyway, run `synod rebuild accept {name} --yes`",
         unsent.join(", and ")
     );
     Err(error(Code::Refused, text))

@@ -32,7 +32,6 @@ pub(super) async fn of_exchange(
     texts.extend(of_failures(rebuild));
     texts.extend(rebuild.status.doubts().unrepeated.skipped());
     texts.extend(rebuild.status.doubts().is_resumed.then(|| RESUMED.to_owned()));
-    texts.extend(of_dropped_letters(rebuild));
     texts.extend(of_calls(rebuild));
     texts.extend(of_permissions(rebuild));
     let opens = rebuild.status.exports().is_empty() && !agent.status.exports().is_empty();
@@ -206,16 +205,6 @@ fn of_failures(rebuild: &AgentHandle) -> Option<String> {
     })
 }
 
-fn of_dropped_letters(rebuild: &AgentHandle) -> Option<String> {
-    let count = rebuild.status.doubts().dropped_letters;
-    (count > 0).then(|| {
-        format!(
-            "{count} dead letters of the rebuild were dropped to make room for newer ones: only \
-             another rebuild can handle their events"
-        )
-    })
-}
-
 /// Names the programs whose files are not what made their facts.
 async fn of_programs(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<Vec<String>, ErrorBody> {
     let (old, new) = (&agent.definition, &rebuild.definition);
@@ -251,7 +240,7 @@ pub(super) fn check_nothing_skipped(agent: &str, rebuild: &AgentHandle) -> Resul
     let skipped = rebuild.status.doubts().unrepeated.skipped();
     let text = format!(
         "nothing has changed, because {}. See `synod rebuild diff {agent}`. To swap anyway, run \
-         `synod rebuild accept {agent}`",
+         `synod rebuild accept {agent} --yes`",
         skipped.join("; and ")
     );
     if skipped.is_empty() { Ok(()) } else { Err(error(Code::Refused, text)) }

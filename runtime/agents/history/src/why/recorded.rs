@@ -50,11 +50,8 @@ pub(super) fn run(
         let is_new = index > after && applied.outcome == Outcome::Committed(index);
         let Some(known) = state.agents().get(agent).filter(|_| is_new) else { continue };
         let program = known.program;
-        if let Some(letter) = known.letters.get(&at).filter(|letter| letter.index == index) {
-            // A letter does not say which facts were read. These are the last that it can have been.
-            let (version, letter) = (index - 1, Some(letter.clone()));
-            found = Some(Run { index, version, time, handled: at..at, program, letter });
-        } else if let Ok(Command::Transact(Transaction { origin, version, ops, .. })) =
+        let letter = known.letters.get(&at).filter(|letter| letter.index == index).cloned();
+        if let Ok(Command::Transact(Transaction { origin, version, ops, .. })) =
             Command::decode(&bytes)
             && let Origin::Agent { name, from, to, .. } = origin
             && whole_name(&name) == agent
@@ -70,8 +67,11 @@ pub(super) fn run(
             let told = |op: &Op| if let Op::Note { note } = op { time_in(note) } else { None };
             let time = ops.iter().find_map(told).unwrap_or(time);
             // Without a version, an idle agent has only moved its cursor.
-            let run = Run { index, version, time, handled: from..to, program, letter: None };
+            let run = Run { index, version, time, handled: from..to, program, letter };
             found = (version > 0).then_some(run);
+        } else if letter.is_some() {
+            // Its command does not say which facts were read. These are the last that it can have been.
+            found = Some(Run { index, version: index - 1, time, handled: at..at, program, letter });
         } else {
             continue;
         }

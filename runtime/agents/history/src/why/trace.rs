@@ -215,7 +215,13 @@ impl Scene {
         };
         self.notes.push(format!("{} {what} on the facts of index {index}", self.at));
         let script = match run.as_ref().map_or(&self.now.letter, |run| &run.letter).clone() {
-            Some(letter) => Script::alone(self.of_letter(entry, letter)?),
+            Some(letter) => {
+                let trigger = self.of_letter(entry, letter)?;
+                // The handlers before it in its transaction have written what it has read.
+                let shared = run.as_ref().filter(|run| run.handled.contains(&self.at));
+                let script = shared.and_then(|run| self.of_batch(past, run).ok()?);
+                script.unwrap_or_else(|| Script::alone(trigger))
+            }
             None => {
                 let trigger = self.trigger_in(entry?)?;
                 let script = run.as_ref().map(|run| self.of_batch(past, run)).transpose()?;

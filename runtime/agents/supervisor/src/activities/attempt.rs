@@ -17,7 +17,7 @@ use synod_engine_client::outside_calls::{CallUnderWay, Caller};
 use synod_http::{Answer, Failure, Request};
 use synod_net::Rights;
 use synod_programs::errors::system_error;
-use synod_prolog::activity::{Commit, MAX_GOALS, attempt_goal, exceeds_transaction, http_in};
+use synod_prolog::activity::{MAX_GOALS, attempt_goal, http_in};
 use synod_space::spans;
 use synod_term::{Term, shape};
 use tokio::sync::{Notify, Semaphore};
@@ -174,23 +174,13 @@ impl Attempts {
         }
     }
 
-    /// Goals of 0.3.0 have committed each write by itself. One that cannot be a transaction has written nothing, and still does.
     async fn solve(&self, activity: &Arc<Activity>) -> Result<Term, Failed> {
-        let commit = activity.policy.commit;
-        match self.solve_as(activity, commit != Commit::Each).await {
-            Err(failed) if commit == Commit::Unsaid && exceeds_transaction(&failed.why) => {
-                let line = "the goal of an activity cannot be one transaction, so its writes commit \
-                     one by one: add commit(each) to its options, or commit(result) to forbid that";
-                self.agent.log.line("warning", line);
-                self.solve_as(activity, false).await
-            }
-            ended => ended,
-        }
-    }
-
-    async fn solve_as(&self, activity: &Arc<Activity>, is_atomic: bool) -> Result<Term, Failed> {
         let broken = |why: ErrorBody| Failed::transient(system_error(why.message));
-        let work = attempt_goal(activity.entry.work.clone(), activity.origin_of_work(), is_atomic);
+        let work = attempt_goal(
+            activity.entry.work.clone(),
+            activity.origin_of_work(),
+            activity.policy.commit,
+        );
         // Any member of the space may have started it.
         let space = self.agent.space.name().to_owned();
         let rights = Rights::Own.within(Some(Scope { space, agent: None }));

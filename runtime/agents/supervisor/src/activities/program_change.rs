@@ -18,6 +18,8 @@ pub(crate) struct ProgramChange {
     heads: Arc<[Head]>,
     /// The clauses of the last claim that the program lacks.
     lost: Vec<Head>,
+    /// Whether events wait for them.
+    has_events: bool,
 }
 
 impl ProgramChange {
@@ -38,10 +40,17 @@ impl ProgramChange {
         let before =
             space.read_state(move |state| state.agents().get(&name).map(handlers_of)).await;
         let lost = lost_heads(&before.flatten().unwrap_or_default(), &loaded.handlers);
-        if !lost.is_empty() {
-            in_flight::note_dropped(space, agent, &lost, None).await.map_err(not_claimed)?;
+        let has_events = handle.definition.has_shapes()
+            && in_flight::has_waiting_event(space, agent, &lost).await.map_err(not_claimed)?;
+        if has_events && space.level() < Level::SECOND {
+            let feature = "programs that drop the clause of a waiting event";
+            second_level(space, feature).await.map_err(not_claimed)?;
         }
-        Ok(Self { agent: agent.to_owned(), heads: Arc::clone(&loaded.handlers), lost })
+        if !lost.is_empty() {
+            let noted = in_flight::note_dropped(space, agent, (&lost, has_events), None);
+            noted.await.map_err(not_claimed)?;
+        }
+        Ok(Self { agent: agent.to_owned(), heads: Arc::clone(&loaded.handlers), lost, has_events })
     }
 
     /// To be called after the claim. If this fails, nothing is lost: the leader settles the schedules, and all work that the
@@ -58,8 +67,8 @@ impl ProgramChange {
                 &format!("the declared schedules are not in force yet: {}", why.message),
             );
         }
-        if let Err(why) =
-            in_flight::note_dropped(space, &self.agent, &self.lost, Some(&self.heads)).await
+        let lost = (&self.lost[..], self.has_events);
+        if let Err(why) = in_flight::note_dropped(space, &self.agent, lost, Some(&self.heads)).await
         {
             let text = "the work that was pending for dropped clauses could not be recorded, so \
                  newer work without a clause becomes dead letters too until the agent is \

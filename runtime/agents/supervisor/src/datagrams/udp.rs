@@ -173,7 +173,8 @@ fn answer(
                     .line("warning", &format!("cannot answer the UDP request from {from}: {why}"));
             }
             if received >= MAX_REPLIES {
-                return;
+                let text = format!("the UDP request from {from} gets only {MAX_REPLIES} replies");
+                return agent.log.line("warning", &text);
             }
         }
     });

@@ -7,7 +7,8 @@ use synod_api::{AgentInfo, near};
 use synod_context::agent::missed;
 use synod_context::agent::status::{RunState, State};
 use synod_context::{AgentHandle, Context};
-use synod_core::apply::{MAX_LETTER_BYTES, MAX_LETTERS};
+use synod_core::apply::MAX_LETTERS;
+use synod_core::level::Level;
 use synod_engine_client::resident;
 use synod_programs::choice::engine_in;
 use synod_programs::deployment::Seen;
@@ -23,19 +24,18 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
     let own_missed = agent.status.missed();
     let look = agent.space.read_state(move |state| {
         let in_space = if state.agents().contains_key(&name) { name.clone() } else { instance };
-        let mut known = state.agents().get(&in_space).cloned();
+        let found = state.agents().get(&in_space);
+        let (mut known, letters) =
+            (found.map(|it| it.without_letters()), found.map_or(0, |it| it.letters.len() as u64));
         known.iter_mut().for_each(|it| it.cursor = state.cursor_of(&name).unwrap_or(it.cursor));
         let version = program.and_then(|it| Seen::of(state, &name).version_of(&it));
-        (known, state.index(), version, missed::registered(state, &in_space), in_space)
+        (known, letters, state.index(), version, missed::registered(state, &in_space), in_space)
     });
-    let (known, index, version, missed, in_space) = look.await.unwrap_or_default();
+    let (known, letters, index, version, missed, in_space) = look.await.unwrap_or_default();
     let oldest = context.lag(&agent.space, &in_space).await;
     let run_state = shown_state(agent);
     let (handled, failed, deaths) = agent.status.counts();
     let (calls, call_errors) = agent.status.routes().totals();
-    let letters = known.as_ref().map_or(0, |known| known.letters.len() as u64);
-    let kept = known.iter().flat_map(|known| known.letters.values());
-    let letter_bytes = kept.map(|letter| letter.event.len() as u64).sum();
     let lag = known.as_ref().map_or(0, |known| {
         let is_at_work = agent.status.is_starting()
             || agent.status.is_running() && !agent.status.is_idle.load(Ordering::Relaxed);
@@ -53,18 +53,9 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
     let dropped_triggers = agent.mailbox.lock().dropped();
     let echoes = agent.conversations.lock().echoes;
     let queue_bytes = agent.mailbox.lock().bytes() as u64;
-    let dropped = agent.status.doubts().dropped_letters;
     let near = [
-        (dropped > 0).then(|| {
-            format!(
-                "{dropped} dead letters were dropped to make room for newer ones: `synod agent \
-                 logs` shows their positions"
-            )
-        }),
         near::limit("memory", memory.unwrap_or(0), max_memory),
         near::limit("queue", queue_bytes, MAILBOX_BYTES as u64),
-        near::limit("letters", letters, MAX_LETTERS as u64),
-        near::limit("size of letters", letter_bytes, MAX_LETTER_BYTES as u64),
         program.filter(|it| version.is_none() && context.is_from_space(agent, *it)).and_then(
             |_| {
                 let is_kept =
@@ -119,7 +110,7 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
         missed: missed.max(own_missed),
         echoes,
         letters,
-        max_letters: MAX_LETTERS as u64,
+        max_letters: if agent.space.level() < Level::FIFTH { MAX_LETTERS as u64 } else { 0 },
         dropped: dropped_triggers,
         queue_bytes,
         max_queue_bytes: MAILBOX_BYTES as u64,

@@ -223,6 +223,7 @@ impl Agents {
         drop(self.context.folders.disable_autostart(name));
         self.context.transient_agents.lock().remove(name);
         let agent = self.context.find(name)?;
+        agent.side_engines.stopped_at.store(agent.space.feed().applied(), Ordering::Relaxed);
         self.end(&agent, release).await;
         if agent.status.is_starting() {
             agent.status.set_stopped("stopped");

@@ -103,9 +103,20 @@ async fn follow(agents: Agents, space: Space, name: String) {
     let (context, origin) = (&agents.context, Instant::now());
     let now = || Time::ZERO + origin.elapsed();
     let (mut retry, mut swept, mut chores_from) = (Retry::default(), None, origin);
+    // The last deployment from before the agent was stopped. One that is stopped already was so before its first.
+    let mut before_stop = Default::default();
     while let Ok(seen) = Seen::read(&space, &name).await {
         let known = context.agent(&name);
-        let local = local(&agents, &space, &name, known.as_ref());
+        let mut local = local(&agents, &space, &name, known.as_ref());
+        if local.phase == Phase::Stopped {
+            // It may have been deployed and then stopped since the last look.
+            let stopped_at =
+                known.as_ref().map_or(0, |it| it.side_engines.stopped_at.load(Relaxed));
+            local.is_deployed_again =
+                seen.last_request() != before_stop && seen.changed_at() > stopped_at;
+        } else {
+            before_stop = seen.last_request();
+        }
         // The deployment record is stale there. An agent that the node keeps is started, and says why it does not run.
         let is_starting = matches!(local.phase, Phase::Queued | Phase::Failed);
         if space.is_left_behind() && !(is_starting && local.owner == Owner::Node) {
@@ -181,5 +192,6 @@ fn local(agents: &Agents, space: &Space, name: &str, known: Option<&AgentHandle>
         owner,
         placing: placed::placing(context, name, own.as_deref().filter(|_| is_kept), phase),
         is_leader: space.leader().role == "leader",
+        is_deployed_again: false,
     }
 }

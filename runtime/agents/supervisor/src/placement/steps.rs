@@ -32,6 +32,13 @@ pub(super) async fn take(
     let context = &agents.context;
     let taken = match step {
         Step::Start(version) => start(agents, space, name, version).await,
+        Step::Resume => {
+            // As one that has failed, it is tried again.
+            let stopped = context.agent(name).filter(|it| !it.status.is_alive());
+            let text = "the agent is restarting with the deployed program";
+            stopped.iter().for_each(|it| it.status.set_failed(text));
+            Ok(())
+        }
         Step::Reload(_) | Step::Revert => match context.agent(name) {
             Some(agent) => agents.load(&agent, LoadReason::Reload).await.transpose().map(drop),
             None => Ok(()),

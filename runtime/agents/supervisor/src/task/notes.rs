@@ -70,8 +70,7 @@ impl Task {
                 failures.iter().for_each(|failure| self.count(failure));
                 self.handle.totals().add_handled(count, failures.len() as u64);
             }
-            Note::Letter(displaced) => {
-                status.doubts().dropped_letters += displaced as u64;
+            Note::Letter => {
                 tracing::info!(
                     "agent {name}: an event became a dead letter: see `synod agent letters {name}`"
                 );
@@ -109,7 +108,8 @@ impl Task {
         let mut doubts = status.doubts();
         doubts.skipped = doubts.skipped.or(failure.skipped.filter(|_| failure.is_error));
         doubts.note_failed(failure.skipped.into_iter());
-        status.add_skipped(failure.skipped.is_some().into());
+        // A handler that has only failed has not wanted its event.
+        status.add_skipped((failure.skipped.is_some() && failure.is_error).into());
     }
 
     fn show_takeover(&self, reason: LoadReason, is_edited: bool) {

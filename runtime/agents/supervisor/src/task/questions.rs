@@ -45,6 +45,8 @@ impl Task {
                 Answer::Standing(standing)
             }
             Question::Letters(only) => {
+                // The command of a single letter needs no level, but below the fifth it may replace an older letter.
+                drop(space.proposer().raise_if_alone(synod_core::level::Level::FIFTH));
                 let name = self.name.clone();
                 let look = space.read_state(move |state| letters_of(state, &name, only));
                 Answer::Letters(look.await.unwrap_or_default())
@@ -304,13 +306,20 @@ async fn claim_migrated(
         .await
         .map_err(|why| LoadError::Migration(why.into()))?;
     reading::check(context, handle, loaded, Scope::FactsAndEvents).await?;
-    let may_migrate = shapes::due(&handle.space, loaded).await.is_ok_and(|it| !it.is_empty());
+    let due = shapes::due(&handle.space, loaded).await.unwrap_or_default();
+    let (may_migrate, kept) = (!due.is_empty(), loaded.columns.relations.clone());
+    let noted = migrate::notes::dropped_columns(&handle.space, &it.agent, kept, due).await;
+    noted.map_err(|why| LoadError::Invariants(why.into()))?;
     let prepared = tokio::select! {
         prepared = migrate::prepare(context, handle, &it, loaded) => prepared,
         () = ending, if may_migrate => Err(error(Code::Stopped, "the agent was stopped or restarted during its migration")),
     };
     let (is_migrated, agent) =
         (prepared.map_err(|why| LoadError::Migration(why.into()))?, it.agent.clone());
+    if let Err(why) = migrate::notes::rules(&handle.space, loaded).await {
+        let text = format!("the rules of the migrations are noted at the next start: {why}");
+        handle.log.line("warning", &text);
+    }
     let (epoch, cursor) = match claim_guarded(handle, it, &loaded.invariants).await {
         Err(why) if is_migrated => {
             let text = format!(

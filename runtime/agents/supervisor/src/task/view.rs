@@ -56,6 +56,10 @@ impl View for Task {
         self.handle.space.level() >= Level::THIRD
     }
 
+    fn has_fifth_level(&self) -> bool {
+        self.handle.space.level() >= Level::FIFTH
+    }
+
     fn keeps_spellings(&self) -> bool {
         self.handle.space.levels().keeps_spellings()
     }

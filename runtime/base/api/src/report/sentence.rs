@@ -111,6 +111,12 @@ pub(super) fn of(formal: &Term, context: &Term) -> Option<Told> {
         },
         ("resource_error", [what]) => format!("a limit is reached: {}", words(what)),
         ("representation_error", [what]) => {
+            if parts(what).0 == "rational" {
+                help = Some(
+                    "store or send the term `N rdiv D`, with the parts from rational_numerator_denominator/3"
+                        .to_owned(),
+                );
+            }
             format!("a value cannot be represented{within}: {}", words(what))
         }
         ("syntax_error", [what]) => format!("a text cannot be read{within}: {}", words(what)),

@@ -6,7 +6,7 @@ use crate::number::Number;
 use std::cmp::Ordering;
 use std::f64::consts;
 
-/// The reason for values that the machine computes wrongly, and that Synod corrects in some goals only.
+/// The reason for values and errors that are left to the machine.
 pub(super) const FAULT: &str = "scryer_arithmetic";
 /// The machine rounds this float to its negative.
 const FIRST_BOXED: f64 = (1u64 << 55) as f64;
@@ -14,6 +14,21 @@ const FIRST_BOXED: f64 = (1u64 << 55) as f64;
 /// Whether the machine may turn an integer into another float than the nearest: it overlooks the 55th bit of a long one.
 pub(super) fn is_misrounded(x: &Number) -> bool {
     matches!(x, Number::Big(n) if n.bits() > 128 && n.trailing_zeros() == Some(n.bits() - 55))
+}
+
+/// Whether checks leave a value undecided. The machine gets it wrong without Synod's corrections, and logs have such verdicts.
+pub(super) fn is_undecided(name: &str, args: &[Number]) -> bool {
+    match (name, args) {
+        (">>" | "<<", [Number::Integer(..0), y]) => {
+            y.is_integer()
+                && (y.sign() > 0) == (name == ">>")
+                && y.to_float().abs() >= f64::from(i64::BITS)
+        }
+        ("floor" | "ceiling" | "round" | "truncate" | "integer", [Number::Float(f)]) => {
+            f.abs() == FIRST_BOXED
+        }
+        _ => false,
+    }
 }
 
 fn to_float(x: &Number) -> Result<f64, Fault> {
@@ -32,20 +47,8 @@ pub(super) fn apply(name: &str, args: &[Number]) -> Value {
         ("^", [x, y]) if x.is_integer() && y.is_integer() => exact::power(x, y),
         ("^" | "**" | "$power", [x, y]) => exact::of_floats(name, to_float(x)?, to_float(y)?),
         ("min" | "max", [x, y]) => extreme(name == "max", x, y),
-        (">>" | "<<", [Number::Integer(..0), y])
-            if y.is_integer()
-                && (y.sign() > 0) == (name == ">>")
-                && y.to_float().abs() >= f64::from(i64::BITS) =>
-        {
-            Err(Fault::Uncertain(FAULT))
-        }
         // Which operand the machine blames, and in whose name, differs among these.
         (">>" | "<<" | "gcd", [x, y]) if !x.is_integer() && (!y.is_integer() || y.sign() < 0) => {
-            Err(Fault::Uncertain(FAULT))
-        }
-        ("floor" | "ceiling" | "round" | "truncate", [Number::Float(f)])
-            if f.abs() == FIRST_BOXED =>
-        {
             Err(Fault::Uncertain(FAULT))
         }
         ("atan2", [x, y]) if x.sign() == 0 && y.sign() == 0 => Err(Fault::Undefined),
@@ -123,13 +126,18 @@ pub(super) fn apply_with_library(name: &str, args: &[Number]) -> Value {
         ("plus", [_, _]) => apply("+", args),
         ("atan", [_, _]) => apply("atan2", args),
         ("cot", [_]) => apply("/", &[Number::Integer(1), apply("tan", args)?]),
-        ("log2", [x]) => apply("/", &[log(x)?, log(&Number::Integer(2))?]),
         ("log", [base, x]) => apply("/", &[log(x)?, log(base)?]),
-        ("log10", [x]) => {
-            let quotient = apply("/", &[log(x)?, log(&Number::Integer(10))?])?;
+        ("log2" | "log10", [x]) => {
+            let base = Number::Integer(if name == "log2" { 2 } else { 10 });
+            let quotient = apply("/", &[log(x)?, log(&base)?])?;
             let whole = apply("round", std::slice::from_ref(&quotient))?;
-            let power = exact::power(&Number::Integer(10), &whole);
-            match power.is_ok_and(|it| it.compare(x) == Some(Ordering::Equal)) {
+            let power = match whole.sign() < 0 {
+                true => {
+                    apply("rdiv", &[Number::Integer(1), exact::power(&base, &whole.negated())?])
+                }
+                false => exact::power(&base, &whole),
+            };
+            match power?.compare(x) == Some(Ordering::Equal) {
                 true => float(whole.to_float()),
                 false => Ok(quotient),
             }

@@ -59,8 +59,8 @@ fn an_error_is_scryers_own_or_left_to_it() {
         ("X + 1 / 0", "?"),
         ("[1] + 1", "?"),
         ("rdiv(4, 2)", "?"),
-        ("floor(36028797018963968.0)", "?"),
-        ("-1 >> 64", "?"),
+        ("floor(36028797018963968.0)", "36028797018963968"),
+        ("-1 >> 64", "-1"),
     ] {
         assert_eq!(value(Dialect::Scryer, false, text), wanted, "{text}");
     }

@@ -21,9 +21,12 @@ impl CheckPrimitive {
                 arithmetic::fold(function, &items, store)?
             }
             (Self::Sorted, Cell::Atom(which)) => {
-                let how = if store.name(which) == "set" { Sorting::SET } else { Sorting::ALL };
                 let items = store.items(second)?;
-                let sorted = store.sorted(items, how)?;
+                let sorted = match store.name(which) {
+                    "standard" => store.sorted(items, Sorting::SET),
+                    "set" => store.by_value(|it| it.sorted(items, Sorting::SET)),
+                    _ => store.by_value(|it| it.sorted(items, Sorting::ALL)),
+                }?;
                 Some(store.list_of(&sorted, EMPTY)?)
             }
             _ => return Err(Beyond.into()),

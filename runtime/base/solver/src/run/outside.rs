@@ -22,9 +22,10 @@ impl Run {
         }
     }
 
-    /// Returns a term for the world, which knows no constraints.
+    /// Returns a term for the world, which knows no constraints. The machine says where it may have a rational.
     fn exported(&mut self, term: Cell) -> Result<Term, Beyond> {
-        self.unconstrained(term).and_then(|term| self.store.export(term))
+        let term = self.unconstrained(term).and_then(|term| self.store.export(term))?;
+        if self.store.has_rational_in(&term) { Err(Beyond) } else { Ok(term) }
     }
 
     /// Returns the predicate of a fact that is written, and forgets what was found of it.

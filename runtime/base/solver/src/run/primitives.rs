@@ -50,6 +50,16 @@ impl Run {
                 self.store.misorder = earlier;
                 is_sorted?
             }
+            Primitive::CompareByValue => {
+                self.store.by_value(|it| it.test(Builtin::Compare, arguments))?
+            }
+            Primitive::SortByValue => {
+                self.store.by_value(|it| it.test(Builtin::Sort, arguments))?
+            }
+            Primitive::KeySortByValue => {
+                self.store.by_value(|it| it.test(Builtin::KeySort, arguments))?
+            }
+            Primitive::HasDialect => has_swi,
             Primitive::Host => self.ask(world, first, argument(self, 1))?,
             Primitive::HostDo => self.perform(world, first).map(|()| true)?,
             Primitive::Remember => {

@@ -130,6 +130,17 @@ impl Store {
         })
     }
 
+    /// Does something with the order of `library(swi)`, whose predicates have it also in a program without its dialect.
+    pub(crate) fn by_value<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let own = self.dialect;
+        if own == Dialect::Scryer {
+            self.dialect = Dialect::ScryerSwi;
+        }
+        let result = work(self);
+        self.dialect = own;
+        result
+    }
+
     /// Notes two numbers in the standard order if that is not the order of their values, for Scryer's warning.
     fn note_misorder(&mut self, numbers: [Cell; 2]) {
         if self.dialect == Dialect::Scryer

@@ -174,6 +174,18 @@ impl Store {
         Err(self.give_up(Reason::Memory))
     }
 
+    /// Whether an exported term may have a rational that was computed, and not only the compound `rdiv/2`.
+    pub(crate) fn has_rational_in(&self, term: &Term) -> bool {
+        let mut open = Vec::from_iter((!self.numbers.is_empty()).then_some(term));
+        while let Some(term) = open.pop() {
+            if matches!(term, Term::Rational(_)) {
+                return self.numbers.iter().any(|it| matches!(it, Number::Ratio(_)));
+            }
+            open.extend(term.parts());
+        }
+        false
+    }
+
     /// Returns the text of a list that leaves the store as a string, without a term for each character, and the parts that it adds
     /// to `size`. Those are as many as for any other list, since the steps of an invariant must not depend on the release.
     fn string_at(&self, at: u32, size: usize) -> Option<(String, usize)> {

@@ -32,6 +32,16 @@ pub fn bind(text: &str, bindings: &BTreeMap<String, Term>) -> Result<String, Str
     }
 }
 
+/// Says what to do about a term that was to be data, and has these named variables.
+pub fn why_no_data(variables: &[(String, u32)]) -> String {
+    match variables.iter().map(|(name, _)| name).min_by_key(|name| name.starts_with('_')) {
+        Some(name) => format!(
+            "{name} is a variable, which matches anything: a name is '{name}' and a text is \"{name}\", with quotes"
+        ),
+        None => "_ is a variable, which matches anything: give a value, such as none".to_owned(),
+    }
+}
+
 fn is_variable(name: &str) -> bool {
     name.starts_with(|c: char| c.is_uppercase() || c == '_')
 }

@@ -20,7 +20,7 @@ mod stack;
 mod tests;
 mod write;
 
-pub use bind::bind;
+pub use bind::{bind, why_no_data};
 pub use canonical::write_encoded;
 pub use lex::{Fault, SyntaxError};
 pub use operators::{is_infix, is_prefix};

@@ -52,7 +52,7 @@ pub(crate) struct Found {
     pub(crate) absent_members: Vec<String>,
 }
 
-fn has_files(record: &Record) -> bool {
+pub(super) fn has_files(record: &Record) -> bool {
     record.tunnels.iter().any(|name| name == MARK)
 }
 

@@ -12,10 +12,12 @@
 //! Each audience has its own copy. Otherwise a peer that knows the hash of a secret could offer it to everybody, and
 //! this node, which has the bytes already, would serve them on.
 
+mod arrivals;
 mod check;
 mod intake;
 mod load;
 mod partial;
+mod restored;
 mod room;
 mod storing;
 mod unnamed;
@@ -23,6 +25,7 @@ mod unnamed;
 use crate::manifest::{self, Member};
 use crate::pieces::Content;
 use crate::types::{Audience, Hash, Kind, LeftOut, Offer, Wanted};
+pub(crate) use arrivals::Cursor;
 pub(crate) use check::damage_error;
 use check::stamp;
 pub(crate) use intake::Intake;
@@ -39,6 +42,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::SystemTime;
 pub(crate) use storing::Storing;
+use synod_api::clock::unix_micros;
 use synod_api::{Code, ErrorBody, error};
 use synod_store::folder::replace_file;
 pub(crate) use unnamed::Unnamed;
@@ -56,7 +60,7 @@ struct Entry {
     /// For a blob that no fact has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unnamed: Option<Unnamed>,
-    /// For a blob that a program of this node has stored.
+    /// For a blob that a program has stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     stored: Option<Storing>,
     /// The files of a folder, once its manifest is there.
@@ -82,6 +86,8 @@ struct Stored {
     is_whole: bool,
     /// The file as it was when it was last found to have its hash.
     checked: Option<Stamp>,
+    /// The number of its last arrival.
+    arrived: u64,
 }
 
 /// What changes when a file is written to, or replaced.
@@ -96,6 +102,8 @@ struct Stamp {
 struct Index {
     entries: BTreeMap<Id, Entry>,
     stored: BTreeMap<Key, Stored>,
+    /// How often bytes have become whole, or have got a further entry.
+    arrivals: u64,
 }
 
 /// An entry, and how much of it is there.
@@ -115,6 +123,10 @@ pub(crate) struct Store {
     index: Mutex<Index>,
     /// Whether there are entries, for those who must not wait for the index.
     is_used: AtomicBool,
+    /// Tells the numbers of its arrivals from those before a restart.
+    run: u64,
+    /// Held while restored blobs are taken in.
+    restoring: Mutex<()>,
 }
 
 /// Returns the error for the user of what has happened to a path.
@@ -154,13 +166,22 @@ impl Index {
 
     fn acquire(&mut self, audience: &Audience, hash: Hash) {
         self.stored.entry((audience.clone(), hash)).or_default().uses += 1;
+        self.note_arrival(&(audience.clone(), hash));
+    }
+
+    fn note_arrival(&mut self, key: &Key) {
+        self.arrivals += 1;
+        if let Some(stored) = self.stored.get_mut(key) {
+            stored.arrived = self.arrivals;
+        }
     }
 }
 
 impl Store {
     pub(crate) fn new(data: &Path) -> Self {
         let (root, index, is_used) = (data.join("files"), Mutex::default(), AtomicBool::default());
-        Self { data: data.to_owned(), room: Room::new(&root), root, index, is_used }
+        let (run, restoring) = (unix_micros(), Mutex::default());
+        Self { data: data.to_owned(), room: Room::new(&root), root, index, is_used, run, restoring }
     }
 
     pub(crate) fn is_used(&self) -> bool {
@@ -216,7 +237,8 @@ impl Store {
         let mut entry = Entry { offer: offer.clone(), unnamed: None, stored, members: None };
         if let Some(known) = index.entries.get_mut(&id) {
             if known.offer != *offer || known.unnamed.is_some() || stored.is_some() {
-                entry.stored = stored.or(known.stored);
+                // Requests of other members may overtake each other.
+                entry.stored = known.stored.into_iter().chain(stored).max_by_key(|it| it.index);
                 self.write(&entry)?;
                 (known.offer, known.unnamed, known.stored) = (entry.offer, None, entry.stored);
             }
@@ -355,6 +377,7 @@ impl Store {
             self.room.add(content.size);
             self.room.give_back(stored.bytes);
             (stored.bytes, stored.is_whole) = (content.size, true);
+            index.note_arrival(key);
         }
         PARTIAL.into_iter().for_each(|extension| discard(&path.with_extension(extension)));
         Ok(())
@@ -438,19 +461,7 @@ impl Store {
         let audience = Audience::Space(space);
         self.drop_if_changed(&(audience.clone(), hash))?;
         let (size, true) = self.stored(&audience, hash) else { return Ok(None) };
-        let (kind, name) = (Kind::Blob, String::new());
-        self.add_stored(
-            &Offer {
-                hash,
-                audience: audience.clone(),
-                kind,
-                name,
-                size,
-                total: size,
-                private: false,
-            },
-            stored,
-        )?;
+        self.add_stored(&Offer::of_blob(space, hash, size), stored)?;
         let (link, path) = (self.link_path(space, hash), self.path(&(audience, hash)));
         let _index = self.index.lock();
         if stamp(&link).is_some_and(|linked| Some(linked) != stamp(&path)) {

@@ -1,4 +1,4 @@
-//! What the store notes of a blob that a program of this node has stored.
+//! What the store notes of a blob that a program has stored, on this node or on another member.
 
 use serde::{Deserialize, Serialize};
 use std::time::Instant;

@@ -5,7 +5,7 @@ mod steps;
 mod ticket;
 
 use crate::presets::Preset;
-use crate::types::{TunnelInfo, TunnelRequest};
+use crate::types::{How, TunnelChange, TunnelInfo, TunnelRequest};
 use crate::verbs::{Add, remarks};
 use clap::builder::Resettable;
 use clap::{Arg, Command, Subcommand};
@@ -52,7 +52,8 @@ enum Site {
     /// Join the sites of a ticket, with a LAN or with this host alone
     ///
     /// The ticket says what the tunnel carries. Without --lan, as on a laptop, only this host's programs take part, and
-    /// the node never votes. After a failure, run the command again: it continues where it stopped.
+    /// the node never votes. After a failure, run the command again: it continues where it stopped. It never
+    /// changes a tunnel that is there; `synod tunnel change` does.
     Join(Box<Add>),
     /// Print a new ticket, with which others can join for 24 hours
     Ticket {
@@ -120,9 +121,10 @@ async fn create(
         USUAL_PRESETS.into_iter().flat_map(Preset::named).for_each(|it| it.add_to(&mut request));
     }
     request.space = Some(request.name.clone());
+    let change = TunnelChange { options: request.clone(), how: How::Replace, on: true };
     let plan = steps::Plan::checked(client, request).await?;
     plan.create_space().await?;
-    let tunnel = plan.connect().await?;
+    let tunnel = plan.connect(&change).await?;
     say(format_args!("{}", summary(&tunnel)));
     remarks(&tunnel);
     invite(client, &tunnel, global).await
@@ -141,10 +143,13 @@ async fn join(
     // The ticket stands where `tunnel add` has the name.
     let ticket = SiteTicket::parse(&request.name).map_err(Failure::error)?;
     let of_space = ticket.of_space(!request.lans.is_empty());
+    let own = request.clone();
     ticket.complete(&mut request, &steps::name_here(client, &of_space).await?);
+    // What the ticket says may have been changed here since the first time.
+    let options = TunnelRequest { name: request.name.clone(), space: request.space.clone(), ..own };
     let plan = steps::Plan::checked(client, request).await?;
     plan.join_space(&of_space).await?;
-    let tunnel = plan.connect().await?;
+    let tunnel = plan.connect(&TunnelChange { options, how: How::Check, on: false }).await?;
     remarks(&tunnel);
     global.answer(&tunnel, summary(&tunnel))
 }

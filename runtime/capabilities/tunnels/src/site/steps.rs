@@ -1,6 +1,6 @@
 //! The requests that set a site up. Each step is skipped if its result is there, so a command can be repeated.
 
-use crate::types::{How, TunnelChange, TunnelInfo, TunnelRequest};
+use crate::types::{TunnelChange, TunnelInfo, TunnelRequest};
 use serde_json::{Value, json};
 use synod_api::hex::hex;
 use synod_api::{
@@ -91,18 +91,15 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    /// Adds the private network, and adds or changes the tunnel.
-    pub(super) async fn connect(&self) -> Result<TunnelInfo, Failure> {
+    /// Adds the private network, and the tunnel. One that is there gets the `change` instead.
+    pub(super) async fn connect(&self, change: &TunnelChange) -> Result<TunnelInfo, Failure> {
         let Self { client, request, space, .. } = self;
         if !self.has_network {
             let network = json!({"name": request.name, "space": space});
             let _: Value = client.post("/v1/networks", &network).await?;
         }
         match self.has_tunnel {
-            true => {
-                let change = TunnelChange { options: request.clone(), how: How::Replace };
-                Ok(client.post("/v1/tunnels/change", &change).await?)
-            }
+            true => Ok(client.post("/v1/tunnels/change", change).await?),
             false => Ok(client.post("/v1/tunnels", request).await?),
         }
     }

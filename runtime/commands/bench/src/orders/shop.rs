@@ -130,7 +130,7 @@ impl<'a> Shop<'a> {
         }
         self.cluster.nodes[n] = Some(start(self.folder, self.provider, n)?);
         // This read waits until the node has caught up.
-        let caught_up = json!({ "pattern": "shop(_, _)", "space": SPACE });
+        let caught_up = json!({ "pattern": "shop(_, _)", "space": SPACE, "limit": 1 });
         let client = &self.cluster.node(n)?.client;
         patiently(async || Ok(client.post::<Facts>("/v1/facts", &caught_up).await?)).await?;
         let name = match victim {

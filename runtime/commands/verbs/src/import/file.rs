@@ -128,6 +128,13 @@ impl FileArgs {
         if self.is_stdin() { "stdin".to_owned() } else { self.file.display().to_string() }
     }
 
+    /// Returns the path by which a space knows the file again, or `-` if it has none of its own.
+    pub(super) fn source(&self) -> String {
+        let path = self.file.strip_prefix(".").unwrap_or(&self.file);
+        let is_passed = ["/dev/stdin", "/dev/fd", "/proc"].iter().any(|it| path.starts_with(it));
+        if is_passed { "-".to_owned() } else { path.display().to_string() }
+    }
+
     /// Returns the body of the request, and prints each fact by `text` if no line is wrong. A file that is wrong only for its
     /// encoding, or for columns without a type, is read again with what its content leaves no doubt about.
     pub(super) fn check(

@@ -41,9 +41,10 @@ pub static IMPORT: Verb = Verb {
 
 /// Import facts from a Prolog, CSV or JSON file
 ///
-/// Adds the facts that the space lacks, so no handler is needed. The whole file is checked first. If the import is
-/// interrupted, run it again: it adds the remaining facts, without duplicates. --replace and --update also change
-/// existing facts, in one atomic step.
+/// Adds the rows as facts, so no handler is needed. The whole file is checked first. If the import is interrupted, run
+/// it again: it adds the remaining facts, without duplicates. Without a unique key, a file that may repeat or correct
+/// earlier facts is refused until an option says which it does. --replace and --update change existing facts, in one
+/// atomic step.
 ///
 /// To send events from a file, use `synod broadcast --lines`. To import an exported log, use `synod log import`.
 #[derive(Debug, Args)]
@@ -70,6 +71,10 @@ pub(crate) struct Import {
         requires = "update"
     )]
     by: Vec<String>,
+    /// Add the rows that the space lacks, and skip those that equal its facts
+    #[arg(long, env = "SYNOD_MISSING", hide_env = true, value_parser = units::switch())]
+    #[arg(hide_short_help = true)]
+    missing: bool,
     /// Add the rows that no import of this file has added, whatever facts the space has now
     #[arg(long, env = "SYNOD_ONLY_NEW", hide_env = true, value_parser = units::switch())]
     #[arg(hide_short_help = true)]
@@ -85,11 +90,10 @@ pub(crate) struct Import {
 
 impl Import {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        if [self.replace, self.update, self.only_new, self.again].iter().filter(|it| **it).count()
-            > 1
-        {
+        let modes = [self.replace, self.update, self.missing, self.only_new, self.again];
+        if modes.iter().filter(|it| **it).count() > 1 {
             return Err(Failure::error(
-                "say only one of --replace, --update, --only-new and --again",
+                "say only one of --replace, --update, --missing, --only-new and --again",
             ));
         }
         let only_prints = self.dry_run && !self.revises();
@@ -106,15 +110,10 @@ impl Import {
         };
         let destination = self.columns.find(&schema, self.update.then_some(&self.by))?;
         let in_space = format!("?space={}", encode(&info.name));
-        let has_modes = match probe(&client, &in_space).await {
+        let mode = match self.mode(&client, &in_space).await {
             Err(why) if only_prints => return self.print_unchecked(global, destination, &why),
             probed => probed?,
         };
-        if self.revises() && !has_modes {
-            return Err(Failure::error(
-                "the node runs a release that can only add facts: upgrade it",
-            ));
-        }
         let (mut spool, summary) = match only_prints {
             true => self.print(global, destination)?,
             false => self.file.check(destination, None)?,
@@ -126,17 +125,16 @@ impl Import {
         }
         let (id, count, again) = (summary.hasher.finalize().to_hex(), summary.count, self.again);
         let path = format!("/v1/import{in_space}&id={}&count={count}&again={again}", &id[..32]);
+        let path = path + &mode;
         let imported = if self.revises() {
             self.revise(&client, &(path + &self.revision(&summary, &schema)?), &mut spool).await?
         } else {
-            let mode = if has_modes && !self.only_new { "&mode=missing" } else { "" };
             if only_prints {
-                return self
-                    .rehearse(&client, &(path + mode), &mut spool)
-                    .await
-                    .map(|()| Verdict::Yes);
+                return self.rehearse(&client, &path, &mut spool).await.map(|()| Verdict::Yes);
             }
-            self.add(&client, &(path + mode), &in_space, &mut spool, &summary).await?
+            // Any of its rows may turn out to be in the space.
+            let may_be_ambiguous = !modes.contains(&true) && info.facts > 0;
+            self.add(&client, (&path, &in_space), &mut spool, &summary, may_be_ambiguous).await?
         };
         LastIndex::load(global, &info).update(imported.index);
         imported.warnings.iter().for_each(|warning| say(format_args!("synod: {warning}")));
@@ -145,6 +143,31 @@ impl Import {
 
     fn revises(&self) -> bool {
         self.replace || self.update
+    }
+
+    /// Returns the part of the query that names the file, and the mode of an addition. Fails if the node's release lacks what
+    /// the options need.
+    async fn mode(&self, client: &Client, in_space: &str) -> Result<String, Failure> {
+        let file = format!("&file={}", encode(&self.file.source()));
+        let knows_files = probe(client, in_space, "&mode=unambiguous").await?;
+        let has_modes = knows_files || probe(client, in_space, "&mode=new").await?;
+        let mode = match () {
+            () if self.revises() && !has_modes => {
+                let why = "the node runs a release that can only add facts: upgrade it";
+                return Err(Failure::error(why));
+            }
+            () if self.revises() || !has_modes => "",
+            () if self.only_new => "&mode=new",
+            () if self.missing || self.again => "&mode=missing",
+            () if knows_files => "&mode=unambiguous",
+            () => {
+                return Err(Failure::error(
+                    "the node runs a release that skips rows which equal its facts: upgrade it, or \
+                     say --missing or --only-new",
+                ));
+            }
+        };
+        Ok(if knows_files { file + mode } else { mode.to_owned() })
     }
 
     /// Returns what the query of a replacement or an update has beside that of any import.
@@ -199,17 +222,18 @@ impl Import {
     async fn add(
         &self,
         client: &Client,
-        path: &str,
-        in_space: &str,
+        (path, in_space): (&str, &str),
         spool: &mut Spool,
         summary: &Summary,
+        may_be_ambiguous: bool,
     ) -> Result<ImportedFacts, Failure> {
         let name = self.file.name();
         let invariants: Vec<InvariantInfo> =
             client.get(&format!("/v1/invariants{in_space}")).await?;
         let is_guarded = |of: String| invariants.iter().any(|it| it.guards.contains(&of));
         // Of several predicates, a later one may have been migrated.
-        if summary.predicates.len() > 1
+        if may_be_ambiguous
+            || summary.predicates.len() > 1
             || summary.predicates.iter().map(ToString::to_string).any(is_guarded)
         {
             self.rehearse(client, path, spool).await?;
@@ -293,10 +317,10 @@ impl Import {
     }
 }
 
-/// Returns whether the node knows the modes of imports. A token is refused here, before the file is read, and without a
+/// Returns whether the node knows a mode of imports. A token is refused here, before the file is read, and without a
 /// long body, in which the answer could get lost.
-async fn probe(client: &Client, in_space: &str) -> Result<bool, Failure> {
-    let nothing = format!("/v1/import{in_space}&id=0&count=0&check=true&mode=new");
+async fn probe(client: &Client, in_space: &str, mode: &str) -> Result<bool, Failure> {
+    let nothing = format!("/v1/import{in_space}&id=0&count=0&check=true{mode}");
     match client.post_stream(&nothing, whole(Bytes::new())).await {
         Err(CallError::ErrorReply(error)) if error.code == Code::NotFound => {
             Err(Failure::error("the node runs a release without imports: upgrade it"))

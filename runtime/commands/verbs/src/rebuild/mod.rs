@@ -11,8 +11,7 @@ use std::time::Duration;
 use synod_api::{AgentInfo, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::client::block_on;
 use synod_cli::{
-    CallError, Client, Failure, Global, Out, Progress, Table, Verb, Verdict, consent, encode, say,
-    units,
+    CallError, Client, Failure, Global, Out, Progress, Table, Verb, Verdict, encode, say, units,
 };
 use synod_programs::sources;
 use tokio::time::sleep;
@@ -85,14 +84,17 @@ enum Then {
     },
     /// Swap in the new program and its facts; the old ones are kept for `synod rebuild back`
     ///
-    /// If there are warnings, the command prints them and asks at a terminal. Without a terminal it swaps despite
-    /// them: in a script, pass --safe.
+    /// If there are warnings, the command prints them and asks at a terminal. Without a terminal it changes
+    /// nothing, unless you pass --safe or --yes.
     Accept {
         /// Name of the agent
         name: String,
-        /// Refuse a swap that is not safe, as `synod rebuild --swap` does
+        /// Never ask: swap if that is safe, and otherwise refuse, as `synod rebuild --swap` does
         #[arg(long, env = "SYNOD_SWAP_SAFE", hide_env = true, value_parser = units::switch())]
         safe: bool,
+        /// Swap without asking, even if that is not safe; --safe overrides this
+        #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+        yes: bool,
     },
     /// Restore the old program and facts, after they have caught up with the events since the swap
     Back {
@@ -116,13 +118,14 @@ impl Rebuild {
                 let info: RebuildInfo = client.get(&path(&name)).await.map_err(CallError::or_no)?;
                 return show(&info, &[], &mut out);
             }
-            Some(Then::Accept { name, safe }) => {
-                // Scripts use a plain `accept` to override the refusal of --swap, so only a person is asked.
-                if safe || consent::is_attended() {
+            Some(Then::Accept { name, safe, yes }) => {
+                // The node makes further checks, unless somebody has agreed to a loss.
+                let mut strict = safe || !yes;
+                if strict {
                     let info = client.get(&path(&name)).await.map_err(CallError::or_no)?;
-                    if safe { safety::check(&info) } else { safety::confirm(&info) }?;
+                    if safe { safety::check(&info)? } else { strict = safety::confirm(&info)? }
                 }
-                let accept = format!("{}/accept?strict={safe}", path(&name));
+                let accept = format!("{}/accept?strict={strict}", path(&name));
                 return took_place(&client, &accept, &mut out).await;
             }
             Some(Then::Back { name }) => {

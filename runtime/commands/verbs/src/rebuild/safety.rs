@@ -11,21 +11,21 @@ pub(super) fn check(info: &RebuildInfo) -> Result<(), Failure> {
         Err(Failure::error(format!(
             "nothing has changed, because {why}. See `synod rebuild diff {name}` and `synod agent \
              logs {name}.rebuild`. Then discard the rebuild with `synod rebuild drop {name}`, or \
-             swap anyway with `synod rebuild accept {name}` (the same as --swap --force)"
+             swap anyway with `synod rebuild accept {name} --yes` (the same as --swap --force)"
         )))
     })
 }
 
-/// Returns an error if the swap may lose something or has warnings, unless the person at the terminal agrees to them.
-pub(super) fn confirm(info: &RebuildInfo) -> Result<(), Failure> {
+/// Returns an error if the swap may lose something or has warnings, unless the person at the terminal agrees to them. Otherwise
+/// returns whether the swap is safe as far as can be told here.
+pub(super) fn confirm(info: &RebuildInfo) -> Result<bool, Failure> {
     let (risk, warnings) = (risk(info), info.rebuild.as_ref().map_or(&[][..], |it| &it.warnings));
     if risk.is_none() && warnings.is_empty() {
-        return Ok(());
+        return Ok(true);
     }
     print_warnings(warnings);
     risk.iter().for_each(|why| say(format_args!("The swap is not safe, because {why}.")));
-    let agrees = consent::agrees("Swap anyway?")?;
-    agrees.then_some(()).ok_or_else(|| Failure::error("nothing has changed"))
+    consent::require("Swap anyway?", "nothing has changed").map(|()| false)
 }
 
 /// Returns the first reason to distrust the rebuilt facts. The node makes further checks, once both programs have
@@ -71,11 +71,6 @@ fn risk(info: &RebuildInfo) -> Option<String> {
         format!(
             "the facts differ, perhaps because past events have seen {} as it is now, not as it was then",
             info.read_now.join(", ")
-        )
-    } else if let Some(count) = info.dropped_letters.filter(|_| differs) {
-        format!(
-            "the facts differ, and {count} dead letters of the rebuild were dropped for lack of \
-             room"
         )
     } else if let Some(index) = info.first_error.filter(|_| differs) {
         format!("the facts differ, and handlers have thrown errors, first at index {index}")

@@ -51,7 +51,7 @@ pub static REPL: Verb = Verb {
 /// Start an interactive Prolog toplevel
 ///
 /// Goals run in an agent's program, on the facts of its space. Type `:help` for the toplevel's own commands. As in
-/// `synod query`, each write is a separate transaction.
+/// `synod query`, a goal that fails or throws writes nothing.
 ///
 /// Without a terminal, or without line editing (TERM=dumb), the toplevel reads goals and prints one answer per line. A
 /// line with only `;` asks for the next answer. It then exits with 2 if any goal raised an error, or else with 1 if any

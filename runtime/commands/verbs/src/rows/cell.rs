@@ -157,11 +157,9 @@ pub(super) fn parse_term(text: &str) -> Result<Term, String> {
 }
 
 pub(super) fn as_data(read: text::Read) -> Result<Term, String> {
-    match read.variables.iter().find(|(name, _)| !name.starts_with('_')) {
-        Some((name, _)) => {
-            Err(format!("{name} is a variable: a name or a text is \"{name}\", with quotes"))
-        }
-        None => Ok(read.term),
+    match read.variables.iter().any(|(name, _)| !name.starts_with('_')) {
+        true => Err(text::why_no_data(&read.variables)),
+        false => Ok(read.term),
     }
 }
 

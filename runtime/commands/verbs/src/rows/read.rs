@@ -161,7 +161,7 @@ fn checked(event: Term, is_export: bool) -> Result<Term, String> {
         event if is_export && event.predicate() == Some((FORGOTTEN, 0)) => Err(format!(
             "`{FORGOTTEN}` stands for an event about a forgotten subject: leave out such rows"
         )),
-        Term::Var(_) => Err("an event is a term, not a variable".to_owned()),
+        event if !event.is_data() => Err(synod_term::text::why_no_data(&[])),
         event => event.encode().map(|_| event).map_err(|e| e.to_string()),
     }
 }

@@ -341,7 +341,9 @@ fn terms_are_read_a_line_each() {
     let terms = read(b"% two\nopen(alice).\n\n  deposit(alice, 100)\n", None).unwrap();
     assert_eq!(terms, ["open(alice)", "deposit(alice,100)"]);
     let said = read(b"open(alice)\nopen(Bob)\n", None).unwrap_err();
-    assert!(said.contains("line 2: Bob is a variable: a name or a text is \"Bob\""), "{said}");
+    assert!(said.contains("line 2: Bob is a variable") && said.contains("'Bob'"), "{said}");
+    let said = read(b"open(_{a:1})\nopen([_])\n", None).unwrap_err();
+    assert!(said.contains("line 2: _ is a variable"), "{said}");
 }
 
 fn row(event: Term) -> EventRow {

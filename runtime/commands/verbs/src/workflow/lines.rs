@@ -1,7 +1,8 @@
 //! Workflows as lines of text.
 
+use crate::page::Page;
 use synod_api::workflows::{WorkflowBranch, WorkflowInfo, Workflows};
-use synod_cli::say;
+use synod_cli::Failure;
 
 /// Returns the result, or else what the workflow waits for.
 pub(super) fn summary(it: &WorkflowInfo) -> String {
@@ -90,12 +91,10 @@ fn report(report: Option<&String>, indent: &str) -> Vec<String> {
 }
 
 /// Says so if a list lacks workflows.
-pub(crate) fn tell_of_more(found: &Workflows) {
-    if found.more {
-        let total = found.total.map_or("more".to_owned(), |it| it.to_string());
-        say(format_args!(
-            "synod: these are {} of {total} workflows: give a pattern, or --limit",
-            found.workflows.len()
-        ));
+pub(crate) fn tell_of_more(found: &Workflows, page: Page) -> Result<(), Failure> {
+    if !found.more {
+        return Ok(());
     }
+    let total = found.total.map_or("more".to_owned(), |it| it.to_string());
+    page.tell_of_more(&format!("{} of {total} workflows", found.workflows.len()))
 }

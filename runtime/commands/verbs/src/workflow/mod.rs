@@ -43,7 +43,7 @@ pub(crate) enum Workflow {
         /// Select only workflows with this status; may be repeated
         #[arg(long, env = "SYNOD_STATUS", hide_env = true, value_delimiter = ',', value_parser = WorkflowStatus::ALL.map(WorkflowStatus::name))]
         status: Vec<String>,
-        /// Maximum number of workflows to print [default: 100]
+        /// Maximum number of workflows to print [default: 100 at a terminal, otherwise all]
         #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
         limit: Option<u64>,
         #[command(flatten)]
@@ -98,7 +98,7 @@ pub(crate) enum Workflow {
         #[command(flatten)]
         of: Owner,
     },
-    /// End a workflow with error(dropped), without compensation
+    /// End a workflow with error(dropped), without compensation, or discard the signals of an unused key
     Drop(Keyed),
 }
 

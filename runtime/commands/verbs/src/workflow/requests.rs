@@ -2,14 +2,15 @@
 
 use super::lines;
 use crate::last_index::LastIndex;
+use crate::page::Page;
 use crate::space_arg::SpaceArg;
 use futures_util::{StreamExt, stream};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_api::Code;
 use synod_api::workflows::{
-    MAX_WAIT_MS, WorkflowCommand, WorkflowCommandRequest, WorkflowCommanded, WorkflowInfo,
-    WorkflowRequest, WorkflowStatus, Workflows, WorkflowsRequest,
+    MAX_LISTED, MAX_WAIT_MS, WorkflowCommand, WorkflowCommandRequest, WorkflowCommanded,
+    WorkflowInfo, WorkflowRequest, WorkflowStatus, Workflows, WorkflowsRequest,
 };
 use synod_cli::table::Table;
 use synod_cli::{CallError, Client, Failure, Global, Verdict, say};
@@ -59,7 +60,8 @@ impl<'a> Asker<'a> {
         status: Vec<WorkflowStatus>,
         limit: Option<u64>,
     ) -> Result<Verdict, Failure> {
-        let is_search = pattern.is_some();
+        let (is_search, page) = (pattern.is_some(), Page::of(limit, self.global));
+        let limit = page.limit(MAX_LISTED);
         let found = self.find(self.agent.clone(), pattern, status, limit).await?;
         let mut table = Table::new(["KEY", "AGENT", "STATUS", "DETAIL"]);
         for it in &found.workflows {
@@ -68,7 +70,7 @@ impl<'a> Asker<'a> {
             table.highlighted_row(it.status == WorkflowStatus::Parked, row);
         }
         table.answer(&found.workflows, &mut self.global.out())?;
-        lines::tell_of_more(&found);
+        lines::tell_of_more(&found, page)?;
         Ok(if is_search && table.is_empty() && !found.more { Verdict::No } else { Verdict::Yes })
     }
 

@@ -44,7 +44,7 @@ pub fn due_activities(state: &State, agent: &str, now: u64, begun: &BTreeSet<Slo
     let conditions = state.agenda().errands(agent, Errand::Until);
     let queues: Vec<_> = state
         .agenda()
-        .queues(agent)
+        .ready_queues(agent)
         // These take no room among the attempts, and may wait for ever.
         .filter(|queue| conditions.is_none_or(|it| !std::ptr::eq(it, *queue)))
         .map(|queue| {
@@ -73,7 +73,7 @@ pub fn due_activities(state: &State, agent: &str, now: u64, begun: &BTreeSet<Slo
 /// Returns the numbers of the activities whose first attempt an earlier holder of the agent may have begun.
 pub fn may_have_begun(state: &State, agent: &str) -> BTreeSet<i64> {
     let mut found = BTreeSet::new();
-    for queue in state.agenda().queues(agent) {
+    for queue in state.agenda().ready_queues(agent) {
         for (before, (_, number)) in (0..MAX_REQUESTS).zip(queue.range(..(1, i64::MIN))) {
             let policy =
                 state.planned(*number).and_then(|it| Policy::read(&Entry::decode(&it)?.rule));
@@ -268,7 +268,9 @@ impl Activity {
     pub(super) fn origin(&self) -> u64 {
         let key = shape::argument(&self.stored, 2).unwrap_or_default();
         let cause = self.progress.cause.encode().unwrap_or_default();
-        agenda::derive_origin(&[self.entry.owner.as_bytes(), key, &cause])
+        let sibling = self.policy.sibling.to_be_bytes();
+        let parts = [self.entry.owner.as_bytes(), key, &cause, &sibling];
+        agenda::derive_origin(&parts[..if self.policy.sibling > 0 { 4 } else { 3 }])
     }
 
     fn result(&self, name: &str, value: Term) -> Option<Op> {

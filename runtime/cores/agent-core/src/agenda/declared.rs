@@ -1,11 +1,14 @@
 //! Decides how the schedules of a space must change to be those that its agents' programs declare.
 
 use super::note;
+use std::collections::BTreeSet;
 use synod_calendar::When;
 use synod_core::agenda::{
-    BY_DECLARATION, Entry, SCHEDULES, author_by, cancelled, schedule_progress, taken,
+    BY_DECLARATION, Entry, SCHEDULES, author_by, author_in, cancelled, cancelled_by,
+    schedule_progress, taken,
 };
 use synod_core::command::Op;
+use synod_core::level::Level;
 use synod_term::Term;
 
 /// A directive `:- schedule(Rule, Event).`
@@ -44,13 +47,16 @@ pub struct Planned {
     pub entry: Entry,
     /// The agent whose declaration it comes from; `None` if a handler or a goal has set it.
     pub declared_by: Option<String>,
+    /// The agent that has set it in any way, if that is known.
+    author: Option<String>,
 }
 
 impl Planned {
     /// Reads a decrypted entry.
     pub fn read(number: i64, opened: &[u8]) -> Option<Self> {
         let declared_by = author_by(opened, BY_DECLARATION).map(str::to_owned);
-        Some(Self { number, entry: Entry::decode(opened)?, declared_by })
+        let author = author_in(opened).map(str::to_owned);
+        Some(Self { number, entry: Entry::decode(opened)?, declared_by, author })
     }
 }
 
@@ -77,9 +83,34 @@ pub fn has_same_times(one: &Term, other: &Term) -> bool {
 /// Returns what is to be changed. `declared` is in the order of the agents' claims, and `planned` has at least the schedules of
 /// all events that were ever declared.
 ///
-/// Only the agent that was `claimed` just now replaces the schedule that a handler or another agent has for the same event. The
+/// Only the agent that was `claimed` just now replaces the schedule that its handler has set for the same event. The
 /// missing schedule of an agent without a holder is not added, so that people can cancel the work of a stopped agent.
-pub fn difference(declared: &[Declared], planned: &[Planned], claimed: Option<&str>) -> Vec<Step> {
+pub fn difference(
+    declared: &[Declared],
+    planned: &[Planned],
+    claimed: Option<&str>,
+    level: Level,
+) -> Vec<Step> {
+    // Such a space has room for one schedule of each event.
+    if level < Level::FIFTH {
+        return one_for_each_event(declared, planned, claimed);
+    }
+    let authors = planned.iter().filter_map(|it| it.declared_by.as_deref());
+    let agents: BTreeSet<_> = declared.iter().map(|it| &*it.agent).chain(authors).collect();
+    let of_agent = |agent: &str| {
+        let declared: Vec<_> = declared.iter().filter(|it| it.agent == agent).cloned().collect();
+        let is_own = |it: &&Planned| it.author.as_deref().is_none_or(|it| it == agent);
+        let planned: Vec<_> = planned.iter().filter(is_own).cloned().collect();
+        one_for_each_event(&declared, &planned, claimed)
+    };
+    agents.into_iter().flat_map(of_agent).collect()
+}
+
+fn one_for_each_event(
+    declared: &[Declared],
+    planned: &[Planned],
+    claimed: Option<&str>,
+) -> Vec<Step> {
     let mut steps = Vec::new();
     for old in planned {
         let wanted: Vec<_> = declared.iter().filter(|it| it.is_of(&old.entry.key)).collect();
@@ -118,12 +149,13 @@ impl Step {
 
     /// Returns the operations that carry it out. They conflict if the schedule has fired meanwhile, unless `is_forced`: that is
     /// for a schedule that fires faster than a command commits, and has it begin anew.
-    pub fn ops(&self, now: u64, is_forced: bool) -> Vec<Op> {
+    pub fn ops(&self, now: u64, is_forced: bool, level: Level) -> Vec<Op> {
         // An entry with other times replaces the old one by itself.
         let old = self.old.as_ref().filter(|_| self.new.is_none() || self.keeps_times());
-        let removal = old.map(|old| match is_forced {
-            true => cancelled(SCHEDULES, old.entry.key.clone()),
-            false => taken(old.number),
+        let removal = old.map(|old| match &old.author {
+            _ if !is_forced => taken(old.number),
+            Some(by) if level >= Level::FIFTH => cancelled_by(SCHEDULES, old.entry.key.clone(), by),
+            _ => cancelled(SCHEDULES, old.entry.key.clone()),
         });
         let addition = self.new.as_ref().and_then(|new| {
             let kept = old.filter(|_| !is_forced).map(|it| it.entry.due);
@@ -151,16 +183,30 @@ mod tests {
 
     fn planned(by: Option<&str>, seconds: i64) -> Planned {
         let entry = Entry::schedule(Term::atom("report"), 7, every(seconds));
-        Planned { number: 1, entry, declared_by: by.map(str::to_owned) }
+        Planned {
+            number: 1,
+            entry,
+            declared_by: by.map(str::to_owned),
+            author: by.map(str::to_owned),
+        }
     }
 
     /// Returns the next time that each step plans, or 0 for a removal.
     fn dues(declared: &[Declared], planned: &[Planned], claimed: Option<&str>) -> Vec<u64> {
-        let due = |step: &Step| match step.ops(0, false).last() {
+        dues_at(Level::FIFTH, declared, planned, claimed)
+    }
+
+    fn dues_at(
+        level: Level,
+        declared: &[Declared],
+        planned: &[Planned],
+        claimed: Option<&str>,
+    ) -> Vec<u64> {
+        let due = |step: &Step| match step.ops(0, false, level).last() {
             Some(Op::Note { note }) => Entry::decode(note).map_or(0, |it| it.due),
             _ => panic!("no operation"),
         };
-        difference(declared, planned, claimed).iter().map(due).collect()
+        difference(declared, planned, claimed, level).iter().map(due).collect()
     }
 
     #[test]
@@ -185,7 +231,19 @@ mod tests {
     }
 
     #[test]
-    fn agents_that_declare_the_same_event_share_one_schedule() {
+    fn agents_that_declare_the_same_event_each_have_a_schedule() {
+        let (both, of_a) = ([declared("a", 1), declared("b", 2)], [planned(Some("a"), 1)]);
+        assert_eq!(dues(&both, &[], None), [1_000_000, 2_000_000]);
+        let steps = difference(&both, &of_a, Some("b"), Level::FIFTH);
+        assert!(matches!(&steps[..], [Step { old: None, new: Some(it) }] if it.agent == "b"));
+        assert_eq!(dues(&[declared("b", 1)], &of_a, None), [0, 1_000_000]);
+    }
+
+    #[test]
+    fn below_the_fifth_level_they_share_one() {
+        let dues = |declared: &[Declared], planned: &[Planned], claimed| {
+            dues_at(Level::FOURTH, declared, planned, claimed)
+        };
         let (both, of_a) = ([declared("a", 1), declared("b", 2)], [planned(Some("a"), 1)]);
         assert_eq!(dues(&both, &[], None), [2_000_000]);
         assert!(dues(&both, &of_a, None).is_empty());

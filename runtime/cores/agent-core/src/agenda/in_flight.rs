@@ -1,6 +1,6 @@
 //! Decides which pending work a change of the program leaves without a clause.
 //!
-//! A program may ignore results and scheduled events on purpose. So only the work that was pending when a clause was dropped
+//! A program may ignore events and results on purpose. So only the work that was pending when a clause was dropped
 //! needs that clause. It is recognised by its origin, which stays the same through retries and reveals no subject.
 
 use super::activities::Activity;
@@ -45,13 +45,30 @@ impl Head {
         self.term.predicate() == Some(("start", 0))
     }
 
-    /// Returns the form of the events that both heads match, unless one of them takes any event.
+    /// Whether it is that of a clause for events.
+    pub fn is_event(&self) -> bool {
+        self.term.predicate() == Some(("event", 2))
+    }
+
+    /// Returns the form of the events that both heads match, unless only one of them takes any event.
     pub fn shared_events(&self, other: &Self) -> Option<String> {
+        let takes_any = |it: &Self| matches!(it.term.parts().nth(1), Some(Term::Var(_)));
+        if self.is_event() && takes_any(self) && takes_any(other) {
+            return self.pattern.matches(&other.encoded).then(|| "any event".to_owned());
+        }
         let form = |it: &Self| {
             let event = it.term.parts().nth(1).filter(|it| !matches!(it, Term::Var(_)))?;
-            (it.term.predicate() == Some(("event", 2))).then(|| form_of(event))
+            it.is_event().then(|| form_of(event))
         };
         form(other).and(form(self)).filter(|_| self.pattern.matches(&other.encoded))
+    }
+
+    /// Whether it matches a trigger that is an event.
+    pub fn matches_event(&self, trigger: &Trigger) -> bool {
+        let Trigger::Event { from, term, .. } = trigger else { return false };
+        let event =
+            Term::decode(term).map(|it| Term::structure("event", [Term::atom(from.as_str()), it]));
+        event.is_ok_and(|it| matches_any(std::slice::from_ref(self), &it))
     }
 
     /// Whether one of these heads matches all that this one does.
@@ -183,10 +200,10 @@ pub fn dropped_key(agent: &str) -> String {
 pub struct DroppedClause {
     /// Its head.
     pub head: Head,
-    /// The index up to which the log has the triggers of work that had ended by then.
+    /// The index up to which the log has its events, and the triggers of work that had ended by then.
     pub until: u64,
     /// The origins of the other work. `None` stands for all that the head matches: before the agenda is searched, and if there are
-    /// more of them than an agent keeps letters.
+    /// many of them.
     pub origins: Option<BTreeSet<u64>>,
 }
 
@@ -226,13 +243,16 @@ pub fn limit_dropped(all: &mut Vec<DroppedClause>) {
 
 /// Marks a trigger that was pending for a dropped clause, so that it becomes a letter unless another clause matches it.
 pub fn mark_if_pending(dropped: &[DroppedClause], trigger: &mut Trigger) {
-    let Some(work) = Work::of_trigger(trigger) else { return };
-    if let Trigger::Event { position, .. } | Trigger::Activity { position, .. } = trigger {
-        position.needs_clause = dropped.iter().any(|it| {
+    let Some(index) = trigger.position().map(|it| it.index) else { return };
+    let work = Work::of_trigger(trigger);
+    let needs_clause = dropped.iter().any(|it| match &work {
+        Some(work) => {
             let is_known = it.origins.as_ref().is_none_or(|it| it.contains(&work.origin));
-            (is_known || position.index <= it.until) && work.matched_by(&it.head).is_some()
-        });
-    }
+            (is_known || index <= it.until) && work.matched_by(&it.head).is_some()
+        }
+        None => (it.until == 0 || index <= it.until) && it.head.matches_event(trigger),
+    });
+    trigger.position_mut().into_iter().for_each(|it| it.needs_clause = needs_clause);
 }
 
 #[cfg(test)]

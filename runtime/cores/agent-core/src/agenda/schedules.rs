@@ -2,6 +2,7 @@
 
 use super::{MAX_TAKEN_BYTES, note};
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use synod_calendar::When;
 use synod_core::agenda::{
     Entry, ONCE, SCHEDULES, derive_origin, is_marked_for_space, marked_for_space,
@@ -11,6 +12,7 @@ use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::subject::{Opened, Subjects};
 use synod_engine_api::activity::is_origin;
+use synod_term::{shape, spelling};
 
 /// Returns the first schedules that are due, for one command: their numbers, and how they are stored.
 pub fn due_schedules(state: &State, now: u64, max: usize) -> Vec<(i64, Bytes)> {
@@ -21,7 +23,19 @@ pub fn due_schedules(state: &State, now: u64, max: usize) -> Vec<(i64, Bytes)> {
         let left = room.saturating_sub(it.len());
         std::mem::replace(&mut room, left) > 0
     };
-    stored.take(max).take_while(has_room).collect()
+    let mut all: Vec<_> = stored.take(max).take_while(has_room).collect();
+    // What several agents have scheduled for one time is one event, so it must not be left for the next command.
+    let mut taken: BTreeSet<_> = all.iter().map(|it| it.0).collect();
+    let mut twins = Vec::new();
+    for (_, stored) in &all {
+        let event = shape::argument(stored, 2).unwrap_or_default();
+        let others = state.agenda().numbers_of(SCHEDULES, event).filter(|it| !taken.contains(it));
+        let others: Vec<_> = others.filter_map(|it| Some((it, state.planned(it)?))).collect();
+        let is_twin = |it: &(i64, Bytes)| shape::argument(&it.1, 3) == shape::argument(stored, 3);
+        twins.extend(others.into_iter().filter(|it| is_twin(it) && taken.insert(it.0)));
+    }
+    all.append(&mut twins);
+    all
 }
 
 /// Returns what emits their events, and plans the next occurrences. Events stay sealed as they are, so that a subject that is
@@ -32,7 +46,7 @@ pub fn fire(
     now: u64,
     keys: Option<&Subjects>,
 ) -> Vec<Op> {
-    let mut ops = Vec::new();
+    let (mut ops, mut later, mut emitted) = (Vec::new(), Vec::new(), BTreeSet::new());
     for (number, stored) in due {
         ops.extend(note(&taken(number)));
         let Some(entry) = Entry::decode(&stored) else { continue };
@@ -40,13 +54,17 @@ pub fn fire(
         if keys.is_some_and(|keys| keys.open_event(&event) == Opened::Forgotten) {
             continue;
         }
-        let origin = origin_of(space, &stored, &event, &entry);
-        ops.push(Op::Emit { event: event.into() });
-        ops.extend(origin.and_then(|it| note(&origin_note(it))));
+        if emitted.insert((entry.due, spelling::normal(&event).into_owned())) {
+            let origin = origin_of(space, &stored, &event, &entry);
+            ops.push(Op::Emit { event: event.into() });
+            ops.extend(origin.and_then(|it| note(&origin_note(it))));
+        }
         let next = next_occurrence(&entry, now);
         let entry = Entry { progress: marked_for_space(entry.progress), ..entry };
-        ops.extend(next.and_then(|due| note(&Entry { due, ..entry }.note())));
+        later.extend(next.and_then(|due| note(&Entry { due, ..entry }.note())));
     }
+    // A schedule joins the time of its twin, which therefore has to be taken first.
+    ops.append(&mut later);
     ops
 }
 

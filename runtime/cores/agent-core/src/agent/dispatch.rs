@@ -136,7 +136,7 @@ impl<C: Clone> Agent<C> {
 
     /// A layout changes only with the epochs of all partitions. If this is a later one, nothing commits by it.
     pub(super) fn on_router(&mut self, standing: Standing) {
-        self.queue.scan.selection.has_dropped_clauses = standing.has_dropped_clauses;
+        self.queue.scan.selection.dropped_until = standing.dropped_until;
         match standing.is_open {
             true => self.queue.route(*standing.partitioning, self.tenure.epoch, self.tenure.cursor),
             false => self.phase.with_engine(Serving::sleep),

@@ -1,10 +1,11 @@
 //! The state of an agent, and which step each input leads to.
 //!
 //! [`Agent`] is made of parts, each with its own state and rules: `Serving`, `Standby`, `NextEngine`, `Deaths`, `Retries`,
-//! `Rebuilding`, `Proposal` and `Commit`. A part adds what it reports to the `Outbox`, and returns what concerns the others.
+//! `Rebuilding`, `Begun`, `Proposal` and `Commit`. A part adds what it reports to the `Outbox`, and returns what concerns the others.
 //! Only the agent asks questions and changes its phase: here, and in `dispatch.rs`, `runs.rs`, `passing.rs`, `restarts.rs`
 //! and `takeover.rs`.
 
+mod begun;
 mod commit;
 mod deaths;
 mod dispatch;
@@ -32,6 +33,7 @@ use crate::selection::Wanted;
 use crate::standing::Standing;
 use crate::tenure::{Program, Tenure};
 use crate::triggers::{Item, Queue, Timers};
+use begun::Begun;
 use commit::{Commit, reclaim};
 use deaths::Deaths;
 use next_engine::NextEngine;
@@ -78,8 +80,9 @@ pub struct Agent<C> {
     failures: Failures,
     deaths: Deaths,
     rebuilding: Rebuilding,
-    /// Whether `on(start)` has been handled since it began anew.
+    /// Whether `on(start)` has been handled since it began anew, or has changed.
     is_started: bool,
+    begun: Begun,
     /// The number of the last batch.
     batches: u64,
     /// Requests that wait for the open question.
@@ -157,6 +160,7 @@ impl<C: Clone> Agent<C> {
             deaths: Deaths::default(),
             rebuilding: Rebuilding::new(&settings),
             is_started: false,
+            begun: Begun::default(),
             batches: 0,
             requests: VecDeque::new(),
             out: Outbox::new(),
@@ -439,7 +443,7 @@ impl<C: Clone> Agent<C> {
         self.queue = Queue::new(&self.tenure.agent, first, &self.program);
         // A rebuild finds `start` among its steps.
         self.is_started = self.tenure.is_partition() || self.rebuilding.is_rebuild();
-        self.timers = Timers::default();
+        (self.timers, self.begun) = Default::default();
         self.out.act(Action::Reset);
     }
 

@@ -1,6 +1,6 @@
 //! What an engine says of one run: which items of its batch it has handled, which of them have failed, and what they would write
 //! and do. The engine names items by their numbers, which are cut to the batch, and ignored if they are of another one. From
-//! them follow the new cursor, the record for the log, a dead letter, and the lines about failures. The caller passes the
+//! them follow the new cursor, the record for the log, dead letters, and the lines about failures. The caller passes the
 //! same batch to every method.
 
 use super::outbox::Outbox;
@@ -13,17 +13,20 @@ use crate::letters::{NewLetter, PROGRAM_CHANGED, recorded, storable};
 use crate::reports::Endings;
 use crate::tenure::Program;
 use crate::triggers::{Batch, Item};
+use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 use synod_api::json::text_of;
 use synod_core::agenda::workflow_about;
-use synod_core::command::{Draft, MAX_RECORD_BYTES, MAX_RECORD_TERMS, Record};
+use synod_core::command::{Draft, MAX_RECORD_BYTES, MAX_RECORD_TERMS, Op, Record};
 use synod_core::kb::Position;
 use synod_engine_api::frame::{Effect, Failed, Level, Run, Trigger};
 use synod_engine_api::trigger_term;
 
 /// Bytes of a trigger's text in a log line, at most.
 const MAX_TEXT_BYTES: usize = 200;
+/// The most bytes of the letters in one transaction. Sealed, each still has to be a term.
+const MAX_LETTER_NOTE_BYTES: usize = 512 << 10;
 
 /// A run on its way into the log.
 #[derive(Default)]
@@ -71,10 +74,6 @@ impl Proposal {
 
     pub(super) fn into_effects(self) -> Vec<Effect> {
         self.effects
-    }
-
-    pub(super) fn letter(&self) -> Option<&NewLetter> {
-        self.letter.as_ref()
     }
 
     pub(super) fn letter_mut(&mut self) -> Option<&mut NewLetter> {
@@ -146,21 +145,52 @@ impl Proposal {
         record
     }
 
-    /// Makes a letter of the trigger that has failed, if the engine has asked for that.
-    pub(super) fn find_letter(&mut self, view: &impl View, batch: &Batch, program: &Program) {
-        self.letter = self.new_letter(view, batch, program);
+    /// Returns the letters that the engine has asked for, as notes. `None` if a transaction cannot hold them.
+    pub(super) fn letter_notes(&self, view: &impl View, batch: &Batch) -> Option<Vec<Op>> {
+        let (mut notes, mut bytes) = (Vec::new(), 0);
+        for (item, mut letter) in self.letters(view, batch) {
+            if !view.keeps_spellings() {
+                synod_term::spelling::normalize(&mut letter.event);
+            }
+            let at = event_of(&item.trigger).or(item.position.map(|it| it.0));
+            let note = letter.note(at).filter(|_| view.has_fifth_level())?;
+            bytes += note.len();
+            notes.push(Op::Note { note });
+        }
+        (bytes <= MAX_LETTER_NOTE_BYTES).then_some(notes)
     }
 
-    fn new_letter(&self, view: &impl View, batch: &Batch, program: &Program) -> Option<NewLetter> {
-        let failure = self.failed.iter().find(|failure| failure.is_letter)?;
-        let why = match program.letters {
-            _ if self.skipped.contains(&failure.item) => PROGRAM_CHANGED,
-            true => "the handler did not succeed",
-            false => "the event cannot be handled, even in a batch of its own",
-        };
-        let item = batch.items.get(failure.item as usize)?;
-        let place = failure.place.as_ref().map(|it| storable(it, view.subjects().is_some()));
-        NewLetter::of(&item.trigger, format!("{why}: {}", failure.text), place)
+    /// Makes the run a letter. Returns false if it has several items.
+    pub(super) fn find_letter(&mut self, view: &impl View, batch: &Batch) -> bool {
+        let only = self.letters(view, batch).next().filter(|_| self.items.len() == 1);
+        self.letter = only.map(|it| it.1);
+        self.letter.is_some()
+    }
+
+    fn letters<'a>(
+        &'a self,
+        view: &'a impl View,
+        batch: &'a Batch,
+    ) -> impl Iterator<Item = (&'a Item, NewLetter)> {
+        self.failed.iter().filter(|it| it.is_letter).filter_map(|failure| {
+            let why = match self.skipped.binary_search(&failure.item) {
+                Ok(_) => PROGRAM_CHANGED,
+                Err(_) => "the handler did not succeed",
+            };
+            let item = batch.items.get(failure.item as usize)?;
+            let place = failure.place.as_ref().map(|it| storable(it, view.subjects().is_some()));
+            Some((item, NewLetter::of(&item.trigger, format!("{why}: {}", failure.text), place)?))
+        })
+    }
+
+    /// Returns the items that are done with. A letter may yet be retried.
+    pub(super) fn without_letters<'a>(&self, batch: &'a Batch) -> Cow<'a, [Item]> {
+        if !self.failed.iter().any(|it| it.is_letter) {
+            return self.items(batch).into();
+        }
+        let endings = self.endings(batch);
+        let others = (endings.first..).zip(endings.items).filter(|(n, _)| !endings.is_letter(*n));
+        others.map(|(_, item)| item.clone()).collect()
     }
 
     /// Marks its items as handled, and counts those that have failed.
@@ -179,6 +209,12 @@ impl Proposal {
             of_handlers.into_iter().map(|it| report(view, it)).unzip();
         out.note(Note::Handled(self.items.len() as u64, failures));
         out.extend(lines.into_iter().map(Action::Note));
+        if let count @ 1.. = self.letters(view, batch).count() {
+            let events =
+                if count == 1 { "an event".to_owned() } else { format!("each of {count} events") };
+            out.log(Level::Warning, format!("{events} became a dead letter"));
+            out.note(Note::Letter);
+        }
         for (failed, item) in others {
             // The error of a call may tell of any subject.
             let is_plain =
@@ -209,9 +245,12 @@ fn report(view: &impl View, (failed, item): (&Failed, &Item)) -> (Failure, Note)
     line.extend(
         failed.place.iter().map(|it| format!(" at {}", storable(it, view.subjects().is_some()))),
     );
+    // A clause whose guard does not hold fails, and that is a decision of the program.
+    let level =
+        if failed.text == "failed" && !failed.is_letter { Level::Info } else { Level::Error };
     // The text is the ball as a written term.
     let is_error = failed.text.starts_with("error(");
-    (Failure { skipped, is_error, missed }, Note::Log(Level::Error, line))
+    (Failure { skipped, is_error, missed }, Note::Log(level, line))
 }
 
 #[cfg(test)]

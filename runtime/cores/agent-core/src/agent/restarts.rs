@@ -135,12 +135,7 @@ impl<C: Clone> Agent<C> {
         if !view.keeps_spellings() {
             synod_term::spelling::normalize(&mut letter.event);
         }
-        let keys = view.subjects();
-        letter.place(among, to, keys.as_deref());
-        let keeps_all = self.failures.keeps_all_letters() || self.program.layout.count > 0;
-        if !letter.displaced.is_empty() && keeps_all
-            || letter.displaces_work(among, keys.as_deref())
-        {
+        if !view.has_fifth_level() && letter.displaces_one_of(among) {
             let remedy =
                 format!("`synod agent letters {}` lists and drops them", self.settings.name);
             return Err(format!("the limit of dead letters is reached ({remedy})"));
@@ -164,16 +159,7 @@ impl<C: Clone> Agent<C> {
         self.pass_step(item, false);
         self.phase = Phase::Down(self.now + self.deaths.delay_after_letter());
         self.out.note(Note::Handled(0, vec![Failure::default()]));
-        self.log_letter(letter);
-    }
-
-    pub(super) fn log_letter(&mut self, NewLetter { why, displaced, .. }: &NewLetter) {
-        self.out.log(Level::Error, format!("an event became a dead letter: {why}"));
-        self.out.note(Note::Letter(displaced.len()));
-        if !displaced.is_empty() {
-            let positions: Vec<String> = displaced.iter().map(Position::to_string).collect();
-            let text = "the limit of dead letters is reached, so the oldest were dropped";
-            self.out.log(Level::Warning, format!("{text}: {}", positions.join(", ")));
-        }
+        self.out.log(Level::Error, format!("an event became a dead letter: {}", letter.why));
+        self.out.note(Note::Letter);
     }
 }

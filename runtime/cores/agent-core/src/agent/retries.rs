@@ -8,10 +8,12 @@ use crate::letters::{Letters, recorded};
 use crate::triggers::Item;
 use bytes::Bytes;
 use std::collections::VecDeque;
-use synod_core::apply::MAX_LETTERS;
 use synod_core::kb::Position;
 use synod_core::subject::{Opened, Subjects};
 use synod_engine_api::frame::{Level, Trigger};
+
+/// The most retries that wait.
+const MAX_WAITING: usize = 1 << 22;
 
 /// The letters to be retried, each with the client that waits for its result.
 pub(super) struct Retries<C> {
@@ -46,11 +48,11 @@ impl<C: Clone> Retries<C> {
 
     pub(super) fn queue(&mut self, letters: Vec<Position>, client: Option<C>, out: &mut Outbox<C>) {
         for retry in letters.into_iter().map(|position| (position, client.clone())) {
-            if self.waiting.len() < MAX_LETTERS {
+            if self.waiting.len() < MAX_WAITING {
                 self.waiting.push_back(retry);
             } else {
                 let text = format!(
-                    "{MAX_LETTERS} dead letters are already queued for a retry: try again later"
+                    "{MAX_WAITING} dead letters are already queued for a retry: try again later"
                 );
                 tell(retry, Err(text), out);
             }

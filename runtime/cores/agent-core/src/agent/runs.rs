@@ -115,10 +115,16 @@ impl<C: Clone> Agent<C> {
             Err(outcome) => return self.out.order(Order::Outcome(number, outcome)),
         };
         let batch = &self.queue.batch;
-        run.find_letter(view, batch, &self.program);
-        if run.letter().is_some() {
-            return self.ask(Question::Letters(None), Pending::Run(run));
-        }
+        let Some(letters) = run.letter_notes(view, batch) else {
+            return match run.find_letter(view, batch) {
+                true => self.ask(Question::Letters(None), Pending::Run(run)),
+                // The engine then runs the handlers one by one.
+                false => self.out.order(Order::Refuse(
+                    number,
+                    "a dead letter needs a command of its own".into(),
+                )),
+            };
+        };
         let Some(Draft { version, reads, mut ops }) = run.draft().map(|it| Draft::clone(it)) else {
             return;
         };
@@ -131,12 +137,14 @@ impl<C: Clone> Agent<C> {
         {
             *from = items.iter().find_map(|it| it.position).map_or(*from, |(at, _)| at);
         }
+        let handled = run.without_letters(batch);
         if !self.rebuilding.is_rebuild() {
             run.endings(batch).report(&mut ops, view.subjects().as_deref());
-            note_handled(whole_name(&self.tenure.agent), items, &mut ops);
+            note_handled(whole_name(&self.tenure.agent), &handled, &mut ops);
         } else if let Some(agent) = self.rebuilding.holds_agenda_of(view) {
-            note_arrivals(agent, items, &mut ops);
+            note_arrivals(agent, &handled, &mut ops);
         }
+        ops.extend(letters);
         let after = run.after_steps(batch, &self.rebuilding, &self.queue.scan.unrepeated);
         ops.extend(self.rebuilding.progress_note(view, after));
         let on_commit = OnCommit { ends, ..OnCommit::NONE };
@@ -145,7 +153,7 @@ impl<C: Clone> Agent<C> {
         self.commit_run(view, run, Command::Transact(transaction));
     }
 
-    /// Commits the letter of a run in place of its writes.
+    /// Commits the letter of a run in place of its writes, if no note can hold it.
     pub(super) fn set_aside(&mut self, view: &impl View, mut run: Box<Proposal>, among: &Letters) {
         let to = self.cursor_after(&run);
         let Some(letter) = run.letter_mut() else { return };
@@ -276,12 +284,16 @@ impl<C: Clone> Agent<C> {
         if run.draft().is_some() {
             self.tenure.cursor = self.cursor_after(&run).unwrap_or(self.tenure.cursor);
         }
+        // If a new `on(start)` fails, what the old one has begun goes on.
+        let begins = (run.has_succeeded() || self.program.start.is_none())
+            && run.items(&self.queue.batch).first().is_some_and(|it| it.trigger == Trigger::Start);
         if run.has_items() {
             self.mark_handled(view, &run);
         }
-        run.letter().into_iter().for_each(|letter| self.log_letter(letter));
         let number = run.number();
-        run.into_effects().into_iter().for_each(|effect| self.perform(effect));
+        let effects = run.into_effects();
+        let ended = if begins { self.begun.replace(&effects) } else { Vec::new() };
+        ended.into_iter().chain(effects).for_each(|effect| self.perform(effect));
         if let Some(why) = self.failures.pause_reason() {
             return self.pause(view, &why);
         }

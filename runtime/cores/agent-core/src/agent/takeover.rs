@@ -8,7 +8,7 @@
 //!
 //! A changed program is claimed in the log by the same holder: all nodes must know what it declares, and by which
 //! keys it reads, before its first handler runs. A claim keeps the cursor and the letters. `on(start)` runs again
-//! only after a restart or a change of the holder, and `on(engine)` in every engine.
+//! after a restart or a change of the holder, and if the new program has another one. `on(engine)` runs in every engine.
 
 use super::standby::set_shared;
 use super::{Agent, Pending, Phase};
@@ -117,9 +117,12 @@ impl<C: Clone> Agent<C> {
 
     /// Makes the fresh engine and its program the agent's.
     fn accept(&mut self, program: Program) {
-        // Also if a renewal or a standby has loaded it. Otherwise its letters would be dropped for newer ones.
+        // Also if a renewal or a standby has loaded it.
         if program.letters != self.program.letters {
             self.failures = Failures::new(&self.settings.options, program.letters);
+        }
+        if program.start != self.program.start {
+            self.is_started &= self.tenure.is_partition() || self.rebuilding.is_rebuild();
         }
         self.queue.select_for(&program, self.tenure.cursor);
         self.deaths.on_loaded();

@@ -33,6 +33,10 @@ impl View for Space {
     fn has_event_from(&self, from: Position) -> bool {
         from.index <= EVENT
     }
+    fn has_fifth_level(&self) -> bool {
+        true
+    }
+
     fn has_second_level(&self) -> bool {
         true
     }
@@ -80,6 +84,7 @@ pub(super) fn program() -> Program {
         events: true,
         datagrams: false,
         wants_details: false,
+        start: None,
     }
 }
 

@@ -9,7 +9,7 @@ use super::tally::Reason;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use synod_core::command::{Command, Op, Origin, Transaction};
+use synod_core::command::{Command, LetterNote, Op, Origin, Transaction};
 use synod_core::kb::{Indicator, Position};
 use synod_core::migration::{Migration, applied};
 use synod_core::subject::Declared;
@@ -155,8 +155,8 @@ impl Course {
                 _ => commit.change.is_some(),
             },
             event => event_of(event).is_some_and(|at| {
-                let is_letter = matches!(commit.command, Some(Command::Letter(_)));
-                !(self.scope.letters.contains(&at) || is_letter && self.waits_for_retry(at))
+                !(self.scope.letters.contains(&at)
+                    || self.waits_for_retry(at) && sets_aside(commit, at))
             }),
         };
         is_wanted.then_some(run)
@@ -230,6 +230,16 @@ impl Course {
 pub(crate) fn event_of(trigger: &Trigger) -> Option<Position> {
     let at = trigger.position().filter(|_| trigger.has_position())?;
     Some(Position { index: at.index, n: at.n })
+}
+
+/// Whether a commit makes a letter of the event at a position.
+fn sets_aside(commit: &Commit, at: Position) -> bool {
+    match &commit.command {
+        Some(Command::Transact(it)) => {
+            LetterNote::all_in(&it.ops, commit.index).any(|it| it.0 == at)
+        }
+        command => matches!(command, Some(Command::Letter(_))),
+    }
 }
 
 fn retried_by(commit: &Commit) -> Option<Position> {

@@ -30,6 +30,8 @@ pub struct Local {
     pub placing: Placing,
     /// Whether this node leads the space.
     pub is_leader: bool,
+    /// Whether somebody has deployed the agent since it was stopped here.
+    pub is_deployed_again: bool,
 }
 
 /// How far an agent has got on a node.
@@ -79,6 +81,8 @@ pub enum Placing {
 pub enum Step<'a> {
     /// Start it, for this version if the node takes one.
     Start(Option<&'a Version>),
+    /// Have it start again, although it was stopped.
+    Resume,
     /// Load this version in place of its program.
     Reload(&'a Version),
     /// Load its own program again, since the version that it has was withdrawn.
@@ -179,7 +183,7 @@ fn step<'a>(record: &Record<'a>, host: &Host<'_>, local: &Local) -> Option<Step<
             let differs = |it: &&Version| local.program.as_ref().is_some_and(|own| *own != it.hash);
             taken.filter(differs).map(Step::Reload)
         }
-        (Phase::Stopped, _) => None,
+        (Phase::Stopped, _) => (local.is_deployed_again && taken.is_some()).then_some(Step::Resume),
     }
 }
 
@@ -243,5 +247,25 @@ mod tests {
         };
         assert!(starts("a", None, 0) && !starts("b", None, 0));
         assert!(starts("b", Some(7), 0) && starts("b", None, 10));
+    }
+
+    #[test]
+    fn a_stopped_agent_starts_again_with_the_next_deployment_that_its_node_takes() {
+        let step = |trust, is_deployed_again| {
+            let version = Version { version: 1, index: Some(7), ..Version::default() };
+            let deployment = Deployment { versions: vec![version] };
+            let record = Record {
+                deployment: &deployment,
+                removed: None,
+                holder: None,
+                is_unsettled: false,
+                is_placed: false,
+            };
+            let local = Local { phase: Phase::Stopped, is_deployed_again, ..Local::default() };
+            let host = Host { node: "b", trust, ..Host::default() };
+            step(&record, &host, &local).map(|it| it == Step::Resume)
+        };
+        assert_eq!(step(Trust::Deploys, true), Some(true));
+        assert_eq!([step(Trust::Deploys, false), step(Trust::None, true)], [None, None]);
     }
 }

@@ -24,7 +24,7 @@ impl<'a> Step<'a> {
         match *self {
             Self::Start(version) => version,
             Self::Reload(version) | Self::Decline(version) => Some(version),
-            Self::Revert | Self::Adopt | Self::Remove => None,
+            Self::Resume | Self::Revert | Self::Adopt | Self::Remove => None,
         }
     }
 }
@@ -45,7 +45,8 @@ impl Retry {
     /// Another version is tried at once.
     pub(super) fn is_due(&self, step: &Step<'_>, now: Time) -> bool {
         let version = step.version().map(|it| it.version);
-        *step == Step::Remove || self.failed.is_none_or(|(of, due)| of != version || now >= due)
+        matches!(step, Step::Remove | Step::Resume)
+            || self.failed.is_none_or(|(of, due)| of != version || now >= due)
     }
 
     pub(super) fn has_failed(&self, version: &Version) -> bool {

@@ -19,8 +19,6 @@ pub(crate) struct Item {
     pub(crate) position: Option<(Position, Position)>,
     /// Engines that died on this trigger when it was alone in its batch.
     pub(crate) deaths: u32,
-    /// Whether it is an event whose sender waits for a report.
-    pub(crate) is_awaited: bool,
     /// In a rebuild: its step, whose place it has as its position.
     pub(crate) step: Option<Box<Step>>,
 }
@@ -28,12 +26,12 @@ pub(crate) struct Item {
 impl Item {
     /// Returns the item of a trigger without a position in the log.
     pub(crate) fn unpositioned(trigger: Trigger) -> Self {
-        Self { trigger, position: None, deaths: 0, is_awaited: false, step: None }
+        Self { trigger, position: None, deaths: 0, step: None }
     }
 
     /// Returns the item of a trigger at position `at`. Handling it moves the cursor to `after`.
     pub(crate) fn positioned(trigger: Trigger, at: Position, after: Position) -> Self {
-        Self { trigger, position: Some((at, after)), deaths: 0, is_awaited: false, step: None }
+        Self { trigger, position: Some((at, after)), deaths: 0, step: None }
     }
 
     /// Returns the cursor after it. The cursor after a letter names the letter's event.

@@ -7,12 +7,9 @@ use crate::partitions::Router;
 use crate::selection::{Selection, trigger_of};
 use std::collections::VecDeque;
 use std::sync::Arc;
-use synod_api::json::text_of;
-use synod_core::agenda::Displaced;
 use synod_core::apply::{Change, Effect};
 use synod_core::command::split_name;
 use synod_core::kb::Position;
-use synod_core::replies::is_awaited;
 use synod_engine_api::frame::Trigger;
 
 /// Reads whose changes are kept while their triggers wait.
@@ -145,9 +142,6 @@ impl Scan {
                 if at < self.next {
                     continue;
                 }
-                if warnings.len() < MAX_WARNINGS {
-                    warnings.extend(self.displaced_schedule(effect));
-                }
                 if !self.selection.selects(change, *n, effect) {
                     if matches!(effect, Effect::Emitted { .. }) {
                         self.passed = Some(at);
@@ -162,8 +156,7 @@ impl Scan {
                     let why = why.or_else(|| self.without_key(change, at, effect));
                     warnings.extend(why.filter(|_| warnings.len() < MAX_WARNINGS));
                     let after = Position { n: at.n + 1, ..at };
-                    let item = Item::positioned(trigger, at, after);
-                    self.ready.push_back(Item { is_awaited: is_awaited(change), ..item });
+                    self.ready.push_back(Item::positioned(trigger, at, after));
                 }
             }
             self.next = self.next.max(Position { index: change.index, n: u32::MAX });
@@ -185,19 +178,6 @@ impl Scan {
                 self.ready.push_back(Item { step: Some(step.into()), ..item });
             }
         }
-    }
-
-    /// Returns a warning if this agent has replaced the schedule of another, or another has replaced one of its own.
-    fn displaced_schedule(&self, effect: &Effect) -> Option<String> {
-        let Effect::Noted { note } = effect else { return None };
-        let Displaced { event, old, new } = Displaced::of(note).filter(|_| self.partition == 0)?;
-        let event = event.map_or_else(|| "an event about a subject".to_owned(), text_of);
-        [old, new].contains(&self.selection.agent.split('@').next()?).then(|| {
-            format!(
-                "{new} has replaced the schedule of {event} that {old} had set: the agents of a \
-                 space share one schedule for each term, so use different terms to keep both"
-            )
-        })
     }
 
     fn without_key(&self, change: &Change, at: Position, effect: &Effect) -> Option<String> {

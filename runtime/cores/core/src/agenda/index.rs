@@ -10,6 +10,11 @@ use synod_term::{shape, spelling};
 /// When entries are due, and their numbers. A number is never used again.
 pub type Queue = BTreeSet<(u64, i64)>;
 
+type Hash = [u8; 16];
+/// Orders the activities with one key: the hash of that, whether no attempt has failed, and the number. A retry has a new number,
+/// and must stay in front.
+type Turn = (Hash, bool, i64);
+
 /// The index of a space's entries.
 #[derive(Clone, Debug, Default)]
 pub struct Agenda {
@@ -19,9 +24,13 @@ pub struct Agenda {
 
 #[derive(Clone, Debug, Default)]
 struct Owned {
-    /// By the hashes of their keys.
-    numbers: BTreeMap<[u8; 16], i64>,
+    /// By the hashes of their keys and of their [variants](Head::variant).
+    numbers: BTreeMap<(Hash, Hash), i64>,
     queues: BTreeMap<Option<Indicator>, Queue>,
+    /// The due times of the activities that take turns and have not ended.
+    turns: BTreeMap<Turn, u64>,
+    /// Those of them that wait for another one with their key. They are in no other queue.
+    behind: Queue,
     /// The activities that wait for the handlers of their results, by the positions of these.
     ended: BTreeMap<Position, (i64, Ended)>,
     /// The entries that are waits of workflows, as [`slot`] gives them.
@@ -45,8 +54,14 @@ pub struct Summary {
 }
 
 impl Agenda {
-    /// Returns an owner's queues. All schedules share one, and so do the activities whose keys have the same functor, or none.
+    /// Returns queues with all entries of an owner that have not ended.
     pub fn queues(&self, owner: &str) -> impl Iterator<Item = &Queue> + use<'_> {
+        self.owners.get(owner).into_iter().flat_map(Owned::all_queues)
+    }
+
+    /// The same without the activities that wait for another one with their key. All schedules share a queue, and so do the
+    /// activities whose keys have the same functor, or none.
+    pub fn ready_queues(&self, owner: &str) -> impl Iterator<Item = &Queue> + use<'_> {
         self.owners.get(owner).into_iter().flat_map(|it| it.queues.values())
     }
 
@@ -64,7 +79,7 @@ impl Agenda {
     pub fn plain(&self, owner: &str, max: usize) -> Vec<(u64, i64)> {
         let Some(it) = self.owners.get(owner) else { return Vec::new() };
         let max = max.min(it.numbers.len().saturating_sub(it.of_workflows.len()));
-        let due = it.queues.values().flat_map(|queue| queue.difference(&it.of_workflows).take(max));
+        let due = it.all_queues().flat_map(|queue| queue.difference(&it.of_workflows).take(max));
         let ended = it.ended.values().map(|(number, _)| (u64::MAX, *number));
         due.copied().chain(ended.filter(|slot| !it.of_workflows.contains(slot)).take(max)).collect()
     }
@@ -74,9 +89,28 @@ impl Agenda {
         Some(self.owners.get(owner)?.ended.get(&at)?.0)
     }
 
-    /// Returns the number of the entry with a key, which is encoded as it is stored.
+    /// Returns the number of an entry with a key, which is encoded as it is stored: of activities, that whose turn it is.
     pub fn number_of(&self, owner: &str, key: &[u8]) -> Option<i64> {
-        self.owners.get(owner)?.numbers.get(&hash(key)).copied()
+        let first = self.owners.get(owner)?.first_turn(hash(key));
+        first.map(|(_, number)| number).or_else(|| self.numbers_of(owner, key).next())
+    }
+
+    /// Returns the numbers of all entries with such a key.
+    pub fn numbers_of(&self, owner: &str, key: &[u8]) -> impl Iterator<Item = i64> + use<'_> {
+        let key = hash(key);
+        let all =
+            self.owners.get(owner).map(|it| it.numbers.range((key, [0; 16])..=(key, [!0; 16])));
+        all.into_iter().flatten().map(|(_, number)| *number)
+    }
+
+    /// Returns the number that a stored entry has now: a retry or a further occurrence has another one.
+    pub fn number_like(&self, stored: &[u8]) -> Option<i64> {
+        let head = Head::of(stored)?;
+        self.number_of_variant(head.owner, head.key, head.variant())
+    }
+
+    pub(crate) fn number_of_variant(&self, owner: &str, key: &[u8], variant: &[u8]) -> Option<i64> {
+        self.owners.get(owner)?.numbers.get(&(hash(key), hash(variant))).copied()
     }
 
     /// Returns a summary for each owner that has pending entries.
@@ -101,9 +135,19 @@ impl Agenda {
     pub(crate) fn insert(&mut self, number: i64, stored: &[u8]) {
         let Some(head) = Head::of(stored) else { return };
         let owned = self.owners.entry(head.owner.to_owned()).or_default();
-        owned.numbers.insert(hash(head.key), number);
+        let key = hash(head.key);
+        owned.numbers.insert((key, hash(head.variant())), number);
         if let Some(ended) = head.ended {
             owned.ended.insert(ended.at, (number, ended));
+        } else if head.takes_turns() {
+            let (slot, before) = ((head.due, number), owned.first_turn(key));
+            owned.turns.insert((key, head.due == 0, number), head.due);
+            owned.behind.insert(slot);
+            if owned.first_turn(key) == Some(slot) {
+                let queue = owned.queues.entry(kind(&head)).or_default();
+                owned.behind.extend(before.filter(|it| queue.remove(it)));
+                owned.advance(key, &head);
+            }
         } else {
             owned.queues.entry(kind(&head)).or_default().insert((head.due, number));
         }
@@ -115,7 +159,12 @@ impl Agenda {
     pub(crate) fn remove(&mut self, number: i64, stored: &[u8]) {
         let Some(head) = Head::of(stored) else { return };
         let (Some(owned), kind) = (self.owners.get_mut(head.owner), kind(&head)) else { return };
-        owned.numbers.remove(&hash(head.key));
+        let key = hash(head.key);
+        owned.numbers.remove(&(key, hash(head.variant())));
+        if owned.turns.remove(&(key, head.due == 0, number)).is_some() {
+            owned.behind.remove(&(head.due, number));
+            owned.advance(key, &head);
+        }
         owned.of_workflows.remove(&slot(&head, number));
         let queue = owned.queues.get_mut(&kind);
         if queue.is_some_and(|it| it.remove(&(head.due, number)) && it.is_empty()) {
@@ -131,6 +180,25 @@ impl Agenda {
     }
 }
 
+impl Owned {
+    fn all_queues(&self) -> impl Iterator<Item = &Queue> {
+        self.queues.values().chain(Some(&self.behind).filter(|it| !it.is_empty()))
+    }
+
+    /// Returns the due time and the number of the activity with a key whose turn it is.
+    fn first_turn(&self, key: Hash) -> Option<(u64, i64)> {
+        let mut all = self.turns.range((key, false, i64::MIN)..=(key, true, i64::MAX));
+        all.next().map(|((.., number), due)| (*due, *number))
+    }
+
+    /// Puts that activity into its queue.
+    fn advance(&mut self, key: Hash, head: &Head<'_>) {
+        if let Some(slot) = self.first_turn(key).filter(|it| self.behind.remove(it)) {
+            self.queues.entry(kind(head)).or_default().insert(slot);
+        }
+    }
+}
+
 fn slot(head: &Head<'_>, number: i64) -> (u64, i64) {
     (if head.ended.is_some() { u64::MAX } else { head.due }, number)
 }
@@ -141,6 +209,9 @@ fn kind(head: &Head<'_>) -> Option<Indicator> {
     is_apart.then(|| Indicator::of(named)).flatten()
 }
 
-fn hash(key: &[u8]) -> [u8; 16] {
+fn hash(key: &[u8]) -> Hash {
+    if key.is_empty() {
+        return Hash::default();
+    }
     blake3::hash(&spelling::normal(key)).as_bytes().first_chunk().copied().unwrap_or_default()
 }

@@ -7,6 +7,9 @@
 //! An activity stays in the agenda after its last attempt, until its agent has handled the result. To its program it is
 //! pending for so long, and starting it again must not repeat the work.
 //!
+//! So no writer can be told that a key is in use, and nothing is replaced unasked: activities with one key and different work
+//! take turns, and each agent has its own schedule of an event.
+//!
 //! Entries are stored as facts, which puts them into snapshots and digests. Only notes can write these, and changes do not
 //! report them.
 
@@ -19,16 +22,18 @@ mod workflows;
 pub use held::{Held, Trade, has_schedules, is_held};
 pub use index::{Agenda, Queue, Summary};
 pub use notes::{
-    Ended, Entry, ONCE, cancelled, cancelled_in, ended, ended_in, handled, has_private_work,
-    is_bookkeeping, owner_in, predicate, result, result_in, retried, taken, time, time_in,
+    Ended, Entry, ONCE, RETRY, author_in, cancelled, cancelled_by, cancelled_in, ended, ended_in,
+    handled, has_private_work, is_bookkeeping, owner_in, predicate, result, result_in, retried,
+    taken, time, time_in,
 };
 pub(crate) use notes::{
-    Head, Instruction, PLANNED, RESULT, is_delayed, needs_third_level, with_due_time,
+    Head, Instruction, PLANNED, RESULT, due_at, is_delayed, needs_fifth_level, needs_third_level,
+    with_due_time,
 };
 pub(crate) use origins::origin_in;
 pub use origins::{
-    BY_DECLARATION, BY_START, Displaced, author_by, author_in, derive_origin, is_marked_for_space,
-    marked_for_space, origin, schedule_cause, schedule_progress,
+    BY_DECLARATION, BY_START, author_by, derive_origin, is_marked_for_space, marked_for_space,
+    origin, schedule_cause, schedule_progress,
 };
 pub use workflows::{Errand, WORKFLOW, WORKFLOW_FACTS, workflow_about, workflow_in};
 

@@ -1,5 +1,6 @@
 //! The notes about time and the agenda, as terms. `commands.cddl` lists them.
 
+use super::workflows::workflow_in;
 use crate::kb::{Indicator, Position};
 use crate::private_term::{identity, is_private};
 use synod_term::{Term, shape};
@@ -11,11 +12,15 @@ const RETRIED: &str = "$retried";
 const ENDED: &str = "$ended";
 const HANDLED: &str = "$handled";
 pub(super) const ORIGIN: &str = "$origin";
-pub(super) const DISPLACED: &str = "$displaced";
 pub(crate) const RESULT: &str = "$result";
+pub(super) const SET_BY: &str = "$by";
 const TIME: &str = "$time";
 /// The rule of a schedule that does not repeat.
 pub const ONCE: &str = "once";
+/// The functor of the rule of an activity.
+pub const RETRY: &str = "retry";
+/// The argument of that rule which is 1 if the activity replaces the others with its key.
+const REPLACES: usize = 9;
 
 /// The predicate whose facts are the entries.
 pub fn predicate() -> Indicator {
@@ -70,6 +75,17 @@ pub fn owner_in(note: &[u8]) -> Option<&str> {
     Some(Head::of(note)?.owner)
 }
 
+/// Returns the agent that has set a stored schedule.
+pub fn author_in(stored: &[u8]) -> Option<&str> {
+    Some(shape::predicate(part_of_progress(stored, 1)?)?.0)
+}
+
+pub(super) fn part_of_progress(stored: &[u8], n: usize) -> Option<&[u8]> {
+    let progress = shape::argument(stored, 6)?;
+    shape::argument(progress, n)
+        .filter(|_| matches!(shape::predicate(progress), Some((SET_BY, 2 | 3))))
+}
+
 /// Returns how a stored entry has ended, if it only waits for the handler of its result.
 pub fn ended_in(stored: &[u8]) -> Option<Ended> {
     Head::of(stored)?.ended
@@ -82,8 +98,8 @@ impl Entry {
         Self { owner, key: event, due, rule, work: Term::EMPTY, progress: Term::EMPTY }
     }
 
-    /// Returns the note that adds it. That replaces an entry with its owner and key, unless the two have the same work and
-    /// the same rule other than [`ONCE`]: programs repeat such notes at each start.
+    /// Returns the note that adds it, unless that is pending already: programs repeat such notes at each start.
+    /// `commands.cddl` says what it replaces.
     pub fn note(self) -> Term {
         let Self { owner, key, due, rule, work, progress } = self;
         Term::structure(PLANNED, [Term::atom(owner), key, Term::integer(due), rule, work, progress])
@@ -125,21 +141,36 @@ pub fn has_private_work(note: &[u8]) -> bool {
 
 /// Returns a delayed note as it counts at the time of its commit.
 pub(crate) fn with_due_time(note: &[u8], now: u64) -> Option<Vec<u8>> {
-    let due = now.saturating_add(delay_in(note)?).min(i64::MAX as u64);
+    due_at(note, now.saturating_add(delay_in(note)?).min(i64::MAX as u64))
+}
+
+/// Returns the note of an entry with another due time.
+pub(crate) fn due_at(note: &[u8], due: u64) -> Option<Vec<u8>> {
     let mut note = Term::decode_spelled(note).ok()?;
     *note.parts_mut().nth(2)? = Term::integer(due);
     note.encode().ok()
 }
 
-/// Returns the note that removes the entry with a key, if there is one.
+/// Returns the note that removes one entry with a key, if there is one: of activities, that whose turn it is.
 pub fn cancelled(owner: &str, key: Term) -> Term {
     Term::structure(CANCELLED, [Term::atom(owner), key])
 }
 
-/// Returns the owner and the encoded key in such a note.
-pub fn cancelled_in(note: &[u8]) -> Option<(&str, &[u8])> {
-    let Instruction::Cancel(owner, key) = Instruction::of(note)? else { return None };
-    Some((owner, key))
+/// Returns the note by which an agent removes all activities with a key, or its schedule of an event. If it has no such schedule,
+/// it means those of the others.
+pub fn cancelled_by(owner: &str, key: Term, agent: &str) -> Term {
+    Term::structure(CANCELLED, [Term::atom(owner), key, Term::atom(agent)])
+}
+
+/// Returns the owner, the encoded key and the agent in either note.
+pub fn cancelled_in(note: &[u8]) -> Option<(&str, &[u8], Option<&str>)> {
+    let Instruction::Cancel(owner, key, by) = Instruction::of(note)? else { return None };
+    Some((owner, key, by))
+}
+
+/// Whether a member of the fourth level could not follow a note.
+pub(crate) fn needs_fifth_level(note: &[u8]) -> bool {
+    shape::predicate(note) == Some((CANCELLED, 3)) || has_private_work(note)
 }
 
 /// Returns the note that removes the entry with a number. Its transaction conflicts if there is none.
@@ -164,7 +195,7 @@ pub fn handled(agent: &str, at: Position) -> Term {
 
 /// Whether a note of an agent's command is about the agenda, and yet nothing that its program has asked for.
 pub fn is_bookkeeping(note: &[u8]) -> bool {
-    matches!(shape::predicate(note), Some((HANDLED | ORIGIN | DISPLACED, _)))
+    matches!(shape::predicate(note), Some((HANDLED | ORIGIN, _)))
 }
 
 /// Whether a member of the second level would pass over a note, or over options of the activity that it plans.
@@ -205,14 +236,39 @@ pub(crate) struct Head<'a> {
     pub(crate) key: &'a [u8],
     pub(crate) due: u64,
     pub(crate) ended: Option<Ended>,
-    rule: &'a [u8],
+    pub(crate) rule: &'a [u8],
     work: &'a [u8],
+    whole: &'a [u8],
 }
 
 impl<'a> Head<'a> {
     pub(crate) fn of(stored: &'a [u8]) -> Option<Self> {
         let Instruction::Plan(head) = Instruction::of(stored)? else { return None };
         Some(head)
+    }
+
+    /// Whether it is an activity of a program. Those with one key are carried out one after the other.
+    pub(crate) fn takes_turns(&self) -> bool {
+        shape::predicate(self.rule).is_some_and(|it| it.0 == RETRY)
+            && workflow_in(self.key).is_none()
+    }
+
+    /// Whether its program has asked to replace the other activities with its key.
+    pub(crate) fn replaces(&self) -> bool {
+        self.takes_turns() && shape::argument(self.rule, REPLACES).and_then(integer) == Some(1)
+    }
+
+    /// Returns what tells it from the other entries with its key, encoded: the work of an activity, or the agent that has set a schedule.
+    pub(crate) fn variant(&self) -> &'a [u8] {
+        match self.takes_turns() {
+            true => identity(self.work),
+            false => part_of_progress(self.whole, 1).unwrap_or_default(),
+        }
+    }
+
+    /// Whether it is a schedule that recurs.
+    pub(crate) fn recurs(&self) -> bool {
+        self.owner == super::SCHEDULES && shape::predicate(self.rule) != Some((ONCE, 0))
     }
 
     /// Whether it asks for what a stored entry with its key does already.
@@ -226,7 +282,8 @@ impl<'a> Head<'a> {
 /// What a note does to the agenda.
 pub(crate) enum Instruction<'a> {
     Plan(Head<'a>),
-    Cancel(&'a str, &'a [u8]),
+    /// An owner, a key, and the agent that cancels.
+    Cancel(&'a str, &'a [u8], Option<&'a str>),
     Take(i64),
     /// The number of an entry, and its next due time and progress, encoded.
     Retry(i64, &'a [u8], &'a [u8]),
@@ -247,7 +304,8 @@ impl<'a> Instruction<'a> {
                     Some(due) => (u64::try_from(due).unwrap_or(0), None),
                     None => (0, Some(Ended::read(when)?)),
                 };
-                Self::Plan(Head { owner, key, due, ended, rule: args.next()?, work: args.next()? })
+                let (rule, work) = (args.next()?, args.next()?);
+                Self::Plan(Head { owner, key, due, ended, rule, work, whole: note })
             }
             (RETRIED, 3) => Self::Retry(integer(args.next()?)?, args.next()?, args.next()?),
             (ENDED, 2) => Self::End(integer(args.next()?)?, integer(args.next()?)? != 0),
@@ -256,7 +314,10 @@ impl<'a> Instruction<'a> {
                 let index = integer(args.next()?)?.try_into().ok()?;
                 Self::Handled(owner, Position { index, n: integer(args.next()?)?.try_into().ok()? })
             }
-            (CANCELLED, 2) => Self::Cancel(shape::predicate(args.next()?)?.0, args.next()?),
+            (CANCELLED, 2 | 3) => {
+                let (owner, key) = (shape::predicate(args.next()?)?.0, args.next()?);
+                Self::Cancel(owner, key, args.next().and_then(shape::predicate).map(|it| it.0))
+            }
             (TAKEN, 1) => Self::Take(integer(args.next()?)?),
             _ => return None,
         })

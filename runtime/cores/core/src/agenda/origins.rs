@@ -4,10 +4,9 @@
 //! pending work brings about: after a restore the work ends again, at another position. So results, scheduled events and
 //! the events of handlers are followed by a note with their *origin*, a hash that is derived from their own cause.
 
-use super::notes::{DISPLACED, ORIGIN, integer};
+use super::notes::{ORIGIN, SET_BY, author_in, integer, part_of_progress};
 use synod_term::{Term, shape};
 
-const SET_BY: &str = "$by";
 const OF_SPACE: &str = "space";
 /// The cause of a schedule that a program declares.
 pub const BY_DECLARATION: &str = "declared";
@@ -61,11 +60,6 @@ pub fn is_marked_for_space(stored: &[u8]) -> bool {
     matches!(progress, Some((SET_BY, 3) | (OF_SPACE, 0)))
 }
 
-/// Returns the agent that has set a stored schedule.
-pub fn author_in(stored: &[u8]) -> Option<&str> {
-    Some(shape::predicate(part_of_progress(stored, 1)?)?.0)
-}
-
 /// Returns the encoded cause of a stored schedule.
 pub fn schedule_cause(stored: &[u8]) -> Option<&[u8]> {
     part_of_progress(stored, 2)
@@ -75,36 +69,4 @@ pub fn schedule_cause(stored: &[u8]) -> Option<&[u8]> {
 pub fn author_by<'a>(stored: &'a [u8], cause: &str) -> Option<&'a str> {
     author_in(stored)
         .filter(|_| schedule_cause(stored).and_then(shape::predicate) == Some((cause, 0)))
-}
-
-fn part_of_progress(stored: &[u8], n: usize) -> Option<&[u8]> {
-    let progress = shape::argument(stored, 6)?;
-    shape::argument(progress, n)
-        .filter(|_| matches!(shape::predicate(progress), Some((SET_BY, 2 | 3))))
-}
-
-/// A schedule of one agent that another agent has replaced. The state reports it as a note, which is not in the log.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Displaced<'a> {
-    /// The encoded event, unless it is about a subject.
-    pub event: Option<&'a [u8]>,
-    /// The agent that had set it.
-    pub old: &'a str,
-    /// The agent that has replaced it.
-    pub new: &'a str,
-}
-
-impl<'a> Displaced<'a> {
-    /// Reads such a note.
-    pub fn of(note: &'a [u8]) -> Option<Self> {
-        let mut args = (shape::predicate(note)?.0 == DISPLACED).then(|| shape::arguments(note))?;
-        let (old, new) = (shape::predicate(args.next()?)?.0, shape::predicate(args.next()?)?.0);
-        Some(Self { old, new, event: args.next() })
-    }
-
-    pub(crate) fn note(&self) -> Term {
-        let mut args = vec![Term::atom(self.old), Term::atom(self.new)];
-        args.extend(self.event.and_then(|it| Term::decode(it).ok()));
-        Term::Compound(DISPLACED.into(), args)
-    }
 }

@@ -6,8 +6,8 @@ use super::agents::Agents;
 use super::fact_store::FactStore;
 use super::outcome::Refusal;
 use crate::agenda::{
-    Agenda, Displaced, Ended, Head, Held, Instruction, PLANNED, SCHEDULES, SENDER, Trade,
-    author_in, ended_in, predicate,
+    Agenda, Ended, Head, Held, Instruction, PLANNED, SCHEDULES, SENDER, Trade, author_in, due_at,
+    ended_in, predicate,
 };
 use crate::command::{Op, whole_name};
 use crate::kb::{Fact, Kb, Position, key};
@@ -43,7 +43,7 @@ impl AgendaKeeper {
             return None;
         }
         let mut keys = ops.iter().filter_map(|op| match instruction(op)? {
-            Instruction::Plan(Head { key, .. }) | Instruction::Cancel(_, key) => Some(key),
+            Instruction::Plan(Head { key, .. }) | Instruction::Cancel(_, key, _) => Some(key),
             _ => None,
         });
         let first = keys.next()?;
@@ -71,53 +71,90 @@ impl AgendaKeeper {
         has_any
     }
 
-    /// Returns a note about a schedule of another agent, if this one replaces that.
     pub(super) fn follow_note(
         &mut self,
         facts: &mut FactStore,
         agents: &Agents,
+        level: Level,
         id: Position,
         note: &Bytes,
-    ) -> Option<Bytes> {
-        match Instruction::of(note)? {
+    ) {
+        let Some(instruction) = Instruction::of(note) else { return };
+        match instruction {
             Instruction::Take(number) => self.unplan(facts, Some(number)),
-            Instruction::Cancel(owner, key) => {
+            Instruction::Cancel(owner, key, None) => {
                 self.unplan(facts, self.agenda.number_of(owner, key))
+            }
+            Instruction::Cancel(owner, key, Some(by)) => {
+                let mut all: Vec<_> = self.agenda.numbers_of(owner, key).collect();
+                let is_own =
+                    |n: &i64| planned(facts.kb(), *n).is_some_and(|it| author_in(&it) == Some(by));
+                if all.iter().any(is_own) {
+                    all.retain(is_own);
+                }
+                all.into_iter().for_each(|number| self.unplan(facts, Some(number)));
             }
             Instruction::Handled(owner, at) => self.unplan(facts, self.agenda.ended_at(owner, at)),
             Instruction::Retry(number, due, progress) => {
-                let (due, progress) = (Term::decode(due).ok()?, Term::decode(progress).ok()?);
-                self.amend(facts, id, number, due, Some(progress));
+                if let (Ok(due), Ok(progress)) = (Term::decode(due), Term::decode(progress)) {
+                    self.amend(facts, id, number, due, Some(progress));
+                }
             }
             Instruction::End(number, has_succeeded) => {
                 let ended = Ended { at: Position { n: id.n + 1, ..id }, has_succeeded };
                 self.amend(facts, id, number, ended.term(), None);
             }
-            Instruction::Plan(head) => return self.plan(facts, agents, id, &head, note),
+            Instruction::Plan(head) => self.plan(facts, agents, level, id, &head, note),
         }
-        None
     }
 
     fn plan(
         &mut self,
         facts: &mut FactStore,
         agents: &Agents,
+        level: Level,
         id: Position,
         head: &Head<'_>,
         note: &Bytes,
-    ) -> Option<Bytes> {
-        let number = self.agenda.number_of(head.owner, head.key);
-        let old = number.and_then(|it| planned(facts.kb(), it));
+    ) {
+        // Other options are no reason to do the same work twice.
+        let is_by_work = level >= Level::FIFTH && head.takes_turns();
+        let like = self.agenda.number_like(note).filter(|_| is_by_work);
         let is_pending = |it: &Bytes| ended_in(it).is_none_or(|it| awaits(agents, head.owner, it));
-        if old.as_ref().is_some_and(|it| head.repeats(it) && is_pending(it)) {
-            return None;
+        let mut is_repeated = false;
+        for number in self.rivals(level, head) {
+            let old = planned(facts.kb(), number).filter(is_pending);
+            if old.is_some_and(|it| like == Some(number) || head.repeats(&it)) {
+                is_repeated = true;
+            } else {
+                self.unplan(facts, Some(number));
+            }
         }
-        self.unplan(facts, number);
-        self.add_entry(facts, id, note.clone());
-        let (old, new) = (author_in(old.as_ref()?)?, author_in(note)?);
-        let event = (!is_sealed(head.key)).then_some(head.key);
-        let displaced = (old != new).then_some(Displaced { event, old, new })?;
-        Some(displaced.note().encode().ok()?.into())
+        if !is_repeated {
+            let joined = self.due_of_twin(facts.kb(), head).and_then(|due| due_at(note, due));
+            self.add_entry(facts, id, joined.map_or_else(|| note.clone(), Bytes::from));
+        }
+    }
+
+    /// Returns the numbers of the entries that cannot be pending beside a new one.
+    fn rivals(&self, level: Level, head: &Head<'_>) -> Vec<i64> {
+        if level < Level::FIFTH || head.replaces() {
+            return self.agenda.numbers_of(head.owner, head.key).collect();
+        }
+        // A schedule of version 0.3.0 does not say whose it is.
+        let mut variants = vec![head.variant(), &[]];
+        variants.dedup();
+        let number = |it| self.agenda.number_of_variant(head.owner, head.key, it);
+        variants.into_iter().filter_map(number).collect()
+    }
+
+    /// Returns the next time of another agent's schedule with the same event and rule. All agents get the events of both, so
+    /// the two have to fire together, as one.
+    fn due_of_twin(&self, kb: &Kb, head: &Head<'_>) -> Option<u64> {
+        let others = head.recurs().then(|| self.agenda.numbers_of(head.owner, head.key))?;
+        others
+            .filter_map(|number| planned(kb, number))
+            .find_map(|stored| Head::of(&stored).filter(|it| it.rule == head.rule).map(|it| it.due))
     }
 
     /// Replaces an entry by one with another due time, and perhaps another progress.
@@ -150,6 +187,7 @@ impl AgendaKeeper {
         facts: &mut FactStore,
         agent: &str,
         trades: &[Trade],
+        level: Level,
         index: u64,
     ) {
         let (held, id) = (Held::Schedules.owner(agent), Position { index, n: 0 });
@@ -168,10 +206,8 @@ impl AgendaKeeper {
         // All go first, since two with one key take each other's place.
         trades.iter().for_each(|trade| self.unplan(facts, Some(trade.number)));
         for entry in entries {
-            self.unplan(
-                facts,
-                Head::of(&entry).and_then(|it| self.agenda.number_of(it.owner, it.key)),
-            );
+            let rivals = Head::of(&entry).map(|it| self.rivals(level, &it)).unwrap_or_default();
+            rivals.into_iter().for_each(|number| self.unplan(facts, Some(number)));
             self.add_entry(facts, id, entry);
         }
     }
@@ -291,7 +327,7 @@ mod tests {
         let (mut keeper, mut facts) = (AgendaKeeper::default(), FactStore::default());
         let follow = |keeper: &mut AgendaKeeper, facts: &mut FactStore, note: Term| {
             let note = note.encode().unwrap().into();
-            keeper.follow_note(facts, &Agents::default(), Position::default(), &note);
+            keeper.follow_note(facts, &Agents::default(), Level::FIFTH, Position::default(), &note);
         };
         let key = Term::atom("tick");
         for due in [10, 20] {

@@ -35,7 +35,7 @@ impl State {
         if let Err(why) = self.exchange_facts(exchange) {
             return self.refused(why);
         }
-        self.agenda.trade_schedules(&mut self.facts, agent, &trades, index);
+        self.agenda.trade_schedules(&mut self.facts, agent, &trades, level, index);
         for (n, note) in (0..).zip(notes()) {
             let (id, note) = (Position { index, n }, Bytes::copy_from_slice(note));
             records::follow(&mut self.facts, level, time, id, &note);
@@ -76,7 +76,7 @@ impl State {
             return Err(why);
         }
         for (n, op) in (0..).zip(guards::exchanged_invariants(self.kb(), exchange)) {
-            self.write(n, &op, &mut None);
+            self.write(n, &op);
         }
         for (one, other) in predicates {
             self.facts.exchange(one, other);

@@ -220,7 +220,8 @@ impl State {
         if let Some(outcome) = self.agents.check(&command, index) {
             return outcome;
         }
-        let outcome = self.agents.add_letter(&command, DeadLetter { event, reason, index, time });
+        let (letter, level) = (DeadLetter { event, reason, index, time }, self.level());
+        let outcome = self.agents.add_letter(&command, letter, level);
         self.agents.settle(&command, None, &outcome);
         self.agenda.remove_passed_results(&mut self.facts, &self.agents, &agent);
         outcome

@@ -7,7 +7,7 @@ use super::chain::Chain;
 use super::outcome::{Outcome, Refusal, bound};
 use super::{State, agenda, records};
 use crate::change::{Change, Effect};
-use crate::command::{ClientNumber, Op, Origin, RangeRead, Transaction, whole_name};
+use crate::command::{ClientNumber, LetterNote, Op, Origin, RangeRead, Transaction, whole_name};
 use crate::kb::{Fact, Indicator, Position};
 use crate::subject::FORGOTTEN;
 use bytes::Bytes;
@@ -59,13 +59,13 @@ impl State {
         if let Some(id) = transaction.on_commit.ends {
             self.reservations.unreserve(id, index);
         }
-        if let Origin::Agent { name, letter: Some(letter), .. } = &transaction.origin {
-            self.agenda.handle_dead_result(&mut self.facts, name, *letter);
+        if let Origin::Agent { name, letter, .. } = &transaction.origin {
+            letter.iter().for_each(|it| self.agenda.handle_dead_result(&mut self.facts, name, *it));
+            self.agents.add_noted_letters(name, &transaction.ops, index);
         }
-        let mut displaced = None;
         if self.skips_changes {
             for (n, op) in (0..).zip(&transaction.ops) {
-                self.write(n, op, &mut displaced);
+                self.write(n, op);
             }
             return (Outcome::Committed(index), None);
         }
@@ -78,8 +78,7 @@ impl State {
         };
         let mut effects = Vec::with_capacity(transaction.ops.len());
         for (n, op) in (0..).zip(&transaction.ops) {
-            effects.extend(self.write(n, op, &mut displaced).map(|effect| (n, effect)));
-            effects.extend(displaced.take().map(|note| (n, Effect::Noted { note })));
+            effects.extend(self.write(n, op).map(|effect| (n, effect)));
         }
         let is_by_agent = matches!(transaction.origin, Origin::Agent { .. });
         let change = Change { index, time, by: by.unwrap_or_default(), is_by_agent, effects };
@@ -114,23 +113,17 @@ impl State {
             .or_else(|| self.conflicts.check(facts, transaction, index))
     }
 
-    /// Carries out an operation. If a transaction retracts a fact twice, the second time has no effect. `displaced`
-    /// receives a note if it replaces the schedule of another agent.
-    pub(super) fn write(
-        &mut self,
-        n: u32,
-        op: &Op,
-        displaced: &mut Option<Bytes>,
-    ) -> Option<Effect> {
+    /// Carries out an operation. If a transaction retracts a fact twice, the second time has no effect.
+    pub(super) fn write(&mut self, n: u32, op: &Op) -> Option<Effect> {
         let Chain { index, time, .. } = self.place;
         match op {
             Op::Emit { event } => Some(Effect::Emitted { event: Bytes::copy_from_slice(event) }),
-            Op::Note { note } if RangeRead::is_one(note) => None,
+            Op::Note { note } if RangeRead::is_one(note) || LetterNote::is_one(note) => None,
             Op::Note { note } => {
                 let timed = crate::agenda::with_due_time(note, time);
                 let note = timed.map_or_else(|| Bytes::copy_from_slice(note), Bytes::from);
                 let (id, level) = (Position { index, n }, self.level());
-                *displaced = self.agenda.follow_note(&mut self.facts, &self.agents, id, &note);
+                self.agenda.follow_note(&mut self.facts, &self.agents, level, id, &note);
                 records::follow(&mut self.facts, level, time, id, &note);
                 Some(Effect::Noted { note })
             }

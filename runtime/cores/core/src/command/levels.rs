@@ -4,8 +4,8 @@ use super::codec::{RAISE, TRANSACT};
 use super::invariants::{DECLARES, has_dialect, is_in_dialect};
 use super::membership::SETTINGS_REGISTRY;
 use super::transaction_codec::{is_packed, may_be_packed, may_have_note};
-use super::{Command, OnCommit, Op};
-use crate::agenda::{has_private_work, is_delayed, needs_third_level};
+use super::{Command, LetterNote, OnCommit, Op};
+use crate::agenda::{is_delayed, needs_fifth_level, needs_third_level, owner_in};
 use crate::kb::ORDERED;
 use crate::level::{Level, TooNew};
 use bytes::Bytes;
@@ -26,7 +26,7 @@ impl Command {
             ops.iter().any(|op| matches!(op, Op::Assert { fact, .. } if has_dialect(fact)))
         };
         let is_fourth = |op: &Op| matches!(op, Op::Note { note } if is_delayed(note));
-        let is_fifth = |op: &Op| matches!(op, Op::Note { note } if has_private_work(note));
+        let is_fifth = |op: &Op| matches!(op, Op::Note { note } if needs_fifth_level(note) || LetterNote::is_one(note));
         match self {
             Self::Transact(it) if it.ops.iter().any(is_fifth) => Level::FIFTH,
             Self::Transact(it) if it.is_compressed || it.ops.iter().any(is_fourth) => Level::FOURTH,
@@ -90,6 +90,14 @@ impl Command {
             let is_packed = matches!(&it, Self::Transact(it) if is_packed(&it.ops));
             if is_packed || it.has_spelling() { it.level().max(Level::SECOND) } else { it.level() }
         })
+    }
+
+    /// Whether any level takes an encoded command, but only the fifth as its program means it: it plans work, or is of a workflow.
+    pub fn is_meant_for_fifth_level(command: &Bytes) -> bool {
+        let plans = |op: &Op| matches!(op, Op::Note { note } if owner_in(note).is_some());
+        Self::is_compressed(command)
+            || may_have_note(command)
+                && matches!(Self::decode(command), Ok(Self::Transact(it)) if it.ops.iter().any(plans))
     }
 
     /// Whether one of its terms has a spelling. Only the proposer checks this, since no release looks into terms to apply them.

@@ -11,6 +11,7 @@ mod draft;
 mod history;
 pub(crate) mod invariants;
 mod layout;
+mod letter_note;
 mod levels;
 mod membership;
 mod on_commit;
@@ -18,7 +19,8 @@ pub(crate) mod orders;
 mod range_read;
 mod reservation;
 mod transaction_codec;
-/// The maximum number of letters of an agent. A further one replaces the oldest, whose event remains in the log.
+/// The maximum number of letters that one command drops. Below the fifth level it is also that of an agent, and a further one
+/// replaces the oldest.
 pub const MAX_LETTERS: usize = 1024;
 
 #[cfg(test)]
@@ -33,6 +35,7 @@ pub use codec::MAX_COMMAND_BYTES;
 pub use draft::{Draft, MAX_TRANSACTION_BYTES};
 pub use history::{Exchange, Rewind};
 pub use layout::{Layout, MAX_PARTITIONS, MAX_RULE_BYTES, partition_name, split_name, whole_name};
+pub use letter_note::LetterNote;
 pub use membership::{
     Admit, Configure, IssueTicket, MAX_ADMITTED, MAX_PEER_BYTES, MAX_REVOKED, REGISTRIES,
     RESTRICTED, Recover,
@@ -80,7 +83,7 @@ pub enum Command {
     },
     /// Makes a node the holder of an agent, in a new epoch that is named by the index of this command.
     Claim(Claim),
-    /// Skips an event that an agent cannot handle, and stores it as a dead letter.
+    /// Skips an event that an agent cannot handle, and stores it as a dead letter, if a [`LetterNote`] cannot.
     Letter(Letter),
     /// Ends the epoch of an agent, which then does not run until it is claimed again.
     Release {

@@ -2,7 +2,7 @@
 
 use super::ring::KeyId;
 use super::seal::{SealError, Subjects, find_keys};
-use crate::command::{Command, MAX_REASON_BYTES, Op, Origin, Transaction};
+use crate::command::{Command, Letter, LetterNote, MAX_REASON_BYTES, Op, Origin, Transaction};
 use crate::kb::Indicator;
 use crate::migration::staged;
 use crate::runs::RunNote;
@@ -27,22 +27,36 @@ impl Subjects {
                 Ok(is_changed.then_some(Command::Transact(transaction)))
             }
             Command::Letter(letter) => {
-                let mut used = BTreeSet::new();
-                let event = self.seal_note(&letter.event, &mut used)?;
-                // No key is used if it is sealed already, or has a variable where a subject would be.
-                let Some(event) = event.filter(|_| !used.is_empty()) else { return Ok(None) };
-                // An error often names what it is about.
-                let mut len = letter.reason.len().min(MAX_REASON_BYTES / 2);
-                len = letter.reason.floor_char_boundary(len);
-                let reason = self.seal_text(&letter.reason[..len], &used);
-                Ok(Some(Command::Letter(crate::command::Letter {
-                    event,
-                    reason,
-                    ..letter.clone()
-                })))
+                let sealed = self.seal_letter(&letter.event, &letter.reason)?;
+                Ok(sealed.map(|(event, reason)| {
+                    Command::Letter(Letter { event, reason, ..letter.clone() })
+                }))
             }
             _ => Ok(None),
         }
+    }
+
+    /// Returns the sealed trigger and reason of a letter. `None` if it is about no subject.
+    fn seal_letter(
+        &self,
+        event: &[u8],
+        reason: &str,
+    ) -> Result<Option<(Bytes, String)>, SealError> {
+        let mut used = BTreeSet::new();
+        let event = self.seal_note(event, &mut used)?;
+        // No key is used if it is sealed already, or has a variable where a subject would be.
+        let Some(event) = event.filter(|_| !used.is_empty()) else { return Ok(None) };
+        // An error often names what it is about.
+        let reason = &reason[..reason.floor_char_boundary(MAX_REASON_BYTES / 2)];
+        Ok(Some((event, self.seal_text(reason, &used))))
+    }
+
+    fn seal_letter_note(&self, note: &[u8]) -> Result<Option<Bytes>, SealError> {
+        let Some(letter) = LetterNote::decode(note) else { return Ok(None) };
+        let sealed = self.seal_letter(&letter.event, &letter.reason)?;
+        let Some((event, reason)) = sealed else { return Ok(None) };
+        let note = LetterNote { event, reason, ..letter }.encode();
+        Ok(Some(note?))
     }
 
     fn seal_transaction(
@@ -64,6 +78,9 @@ impl Subjects {
                 Op::Emit { event } => replace(event, self.seal_event(event, &mut used)?),
                 // `seal_runs` has sealed these, with more than the command tells.
                 Op::Note { note } if RunNote::is_one(note) => {}
+                Op::Note { note } if LetterNote::is_one(note) => {
+                    replace(note, self.seal_letter_note(note)?)
+                }
                 Op::Note { note } => replace(note, self.seal_note(note, &mut used)?),
                 Op::Retract { .. } => {}
             }

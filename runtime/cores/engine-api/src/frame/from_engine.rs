@@ -210,7 +210,7 @@ wire_struct! {
         pub mode: Mode,
         /// Whether the log records all that the agent handles and sends.
         pub records: bool,
-        /// Whether an event becomes a letter if its handler throws or fails.
+        /// Whether an event also becomes a letter if its handler only fails.
         pub letters: bool,
         /// Whether there may be a clause for datagrams that are events.
         pub datagrams: bool,
@@ -376,8 +376,6 @@ wire_struct! {
         pub signature: Option<Vec<u8>>,
         /// The export that its option `result/1` names.
         pub result: Option<String>,
-        /// The answers at which a call from elsewhere is stopped, or 0.
-        pub answers: u64,
     }
 }
 
@@ -426,7 +424,7 @@ wire_struct! {
         pub item: u32,
         /// `failed`, or the text of the error.
         pub text: String,
-        /// Whether its event becomes a letter: it has passed a limit although it ran alone, or all errors make letters.
+        /// Whether its event becomes a letter: it has thrown, or passed a limit although it ran alone, or failures are kept.
         pub is_letter: bool,
         /// Where it has failed, if that was found.
         pub place: Option<super::Place>,

@@ -45,6 +45,8 @@ wire_struct! {
         pub is_traced: bool,
         /// Whether it is work from before a change of the program, and so becomes a letter if no clause matches it.
         pub needs_clause: bool,
+        /// Whether it is an event whose sender waits for a report.
+        pub is_awaited: bool,
         /// When a past run is repeated: the encoded list of what that run took from outside. Empty if nothing is recorded.
         pub taken: Vec<u8>,
         /// When a past run is repeated: the time of its commit. 0 for any other.
@@ -64,6 +66,7 @@ impl Position {
             origin: 0,
             is_traced: false,
             needs_clause: false,
+            is_awaited: false,
             taken: Vec::new(),
             committed_at: 0,
             committed_level: 0,

@@ -92,6 +92,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                     }),
                     at_least: 7,
                     is_read_only: true,
+                    unpaged: 3,
                     tells_reads: true,
                     secrets: term(),
                     known: Some(Box::new(KnownPasses {
@@ -172,7 +173,6 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 written: vec!["a/2".into()],
                 outward: vec!["send/2".into()],
                 exports: vec![Export {
-                    answers: 100,
                     writes: true,
                     signature: Some(vec![1]),
                     result: Some("seat".into()),

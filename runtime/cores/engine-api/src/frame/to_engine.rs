@@ -137,6 +137,8 @@ wire_struct! {
         pub is_read_only: bool,
         /// Whether a live goal has called it, so that it tells what it reads as a live goal does.
         pub tells_reads: bool,
+        /// How many answers its client takes without asking for each page. The writes that lead to them are one transaction.
+        pub unpaged: u64,
         /// If the goal follows from a secret input: the encoded list of the arguments that are known to be secret.
         pub secrets: Vec<u8>,
         /// What is left out of a live goal.
@@ -152,6 +154,7 @@ impl GoalContext {
             at_least,
             is_read_only: false,
             tells_reads: false,
+            unpaged: 0,
             secrets: Vec::new(),
             known: None,
         }

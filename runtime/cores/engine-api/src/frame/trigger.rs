@@ -5,7 +5,7 @@ use super::heard::{FORMS, Heard, in_form};
 use super::shared::Position;
 use super::wire::{wire_enum, wire_struct};
 use crate::terms::value::Value::{self, Encoded};
-use Letter::{AtError, AtLimit};
+use Letter::{AtError, AtFailure};
 use std::any::Any;
 use synod_term::Term;
 
@@ -41,10 +41,10 @@ pub struct Properties<'a> {
 enum Letter {
     #[default]
     Never,
-    /// If its handler passes a limit or ends the engine.
-    AtLimit,
-    /// Also if its handler throws or fails, in a program that wants letters.
+    /// If its handler throws, passes a limit or ends the engine.
     AtError,
+    /// Also if it has no clause that it needs, or fails and failures are kept.
+    AtFailure,
 }
 
 macro_rules! triggers {
@@ -102,7 +102,7 @@ macro_rules! triggers {
 
 triggers! {
     /// `start`: in the first engine of an epoch. It must not be undone because of later handlers.
-    0 => Start is start() from Agent, letter: AtLimit, is_alone: true;
+    0 => Start is start() from Agent, letter: AtError, is_alone: true;
     /// `engine`: in each new engine. It may not write.
     1 => Engine is engine() from Agent, is_alone: true;
     /// `event(Index-N, From, Term)`.
@@ -114,7 +114,7 @@ triggers! {
         /// The encoded term.
         term: Vec<u8>,
     } is event(place(position), atom(from), Encoded(term))
-      from Log, letter: AtError, about: Some(term);
+      from Log, letter: AtFailure, about: Some(term);
     /// `changed(What)`, of a watched predicate.
     3 => Changed {
         /// The position of the change.
@@ -124,7 +124,7 @@ triggers! {
         /// The encoded fact.
         fact: Vec<u8>,
     } is changed(tagged(what.name(), fact))
-      from Log, letter: AtError, about: Some(fact);
+      from Log, letter: AtFailure, about: Some(fact);
     /// `activity(Key, Result)`: an activity of the agent has ended.
     15 => Activity {
         /// The position of its result.
@@ -134,7 +134,7 @@ triggers! {
         /// `ok(Value)` or `error(Why)`, encoded.
         result: Vec<u8>,
     } is activity(Encoded(key), Encoded(result))
-      from Log, letter: AtError, about: Some(key);
+      from Log, letter: AtFailure, about: Some(key);
     /// `live(Goal, added(Answer))` or `live(Goal, removed(Answer))`.
     13 => Live {
         /// The encoded goal.
@@ -150,7 +150,7 @@ triggers! {
         /// The encoded term.
         term: Vec<u8>,
     } is timer(Encoded(term))
-      from Asked, letter: AtError, about: Some(term);
+      from Asked, letter: AtFailure, about: Some(term);
     /// `message(Topic, From, Term)`.
     4 => Message {
         /// The topic.
@@ -184,7 +184,7 @@ triggers! {
         /// The datagram.
         heard: Heard,
     } is _(heard.value(Some(place(position))))
-      from Log, letter: AtError, about: heard.is_term.then_some(&heard.payload);
+      from Log, letter: AtFailure, about: heard.is_term.then_some(&heard.payload);
     /// `gap(From, To)`: the log between was removed before the agent had handled it.
     9 => Gap {
         /// The first removed index.
@@ -192,7 +192,7 @@ triggers! {
         /// The last removed index.
         to: u64,
     } is gap(Term::integer(*from), Term::integer(*to))
-      from Log, letter: AtLimit;
+      from Log, letter: AtError;
     /// A recorded trigger, for a replay.
     10 => Recorded {
         /// The argument of `on/1`, encoded.
@@ -303,9 +303,14 @@ impl Trigger {
         self.properties().letter != Letter::Never
     }
 
-    /// Whether it becomes a letter if its handler throws or fails, in a program that wants letters.
-    pub fn makes_letter(&self) -> bool {
-        self.properties().letter == AtError
+    /// Whether it may also become a letter if no clause succeeds for it.
+    pub fn is_work(&self) -> bool {
+        self.properties().letter == AtFailure
+    }
+
+    /// Whether it is an event whose sender waits for a report.
+    pub fn is_awaited(&self) -> bool {
+        self.position().is_some_and(|it| it.is_awaited)
     }
 
     /// Whether it has a place in the log, so that handling it moves the agent's cursor.

@@ -27,6 +27,27 @@ pub fn resource(what: &str) -> Ball {
     error(Term::structure("resource_error", [Term::atom(what)]))
 }
 
+/// The error of a goal that has more answers than its export's `answers(N)` allows.
+pub fn too_many_answers(most: u64) -> Ball {
+    let why = format!(
+        "there are more than the {most} answers that the export allows: narrow the request, or ask for a page"
+    );
+    Term::structure("error", [answer_count(), Term::atom(why)])
+}
+
+/// Returns the sentence of such an error.
+pub fn why_too_many_answers(ball: &Ball) -> Option<&str> {
+    let Term::Compound(name, parts) = ball else { return None };
+    match (&**name, &parts[..]) {
+        ("error", [formal, Term::Atom(why)]) if *formal == answer_count() => Some(why),
+        _ => None,
+    }
+}
+
+fn answer_count() -> Term {
+    Term::structure("resource_error", [Term::atom("answer_count")])
+}
+
 /// Returns an error without the value that has caused it, if it is one of those that the system throws.
 pub fn without_culprit(ball: &Term) -> Option<Term> {
     let Term::Compound(name, parts) = ball else { return None };

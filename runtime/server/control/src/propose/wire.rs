@@ -7,7 +7,9 @@ use synod_core::command::MAX_NAME_BYTES;
 use synod_core::command::Op;
 use synod_core::transaction::Draft;
 use synod_space::{Ended, refusal_error};
+use synod_term::Term;
 use synod_term::cbor::{Error, ErrorKind, Head, Reader, Writer};
+use synod_term::shape::is_ground;
 
 const COMMITTED: u64 = 0;
 const REFUSED: u64 = 1;
@@ -35,10 +37,16 @@ impl Proposal {
     /// Decodes the draft. Its terms are checked when it is proposed.
     pub(super) fn read_draft(&self) -> Result<Draft, Error> {
         let draft = Draft::read(&self.draft)?;
-        match draft.ops.iter().any(|op| matches!(op, Op::Note { .. })) {
-            true => Err(Reader::new(&self.draft).invalid("a note, which only nodes write")),
-            false => Ok(draft),
-        }
+        let has_variable =
+            |event| !is_ground(event) && Term::decode_spelled(event).is_ok_and(|it| !it.is_data());
+        let fault = draft.ops.iter().find_map(|op| match op {
+            Op::Note { .. } => Some("a note, which only nodes write"),
+            Op::Emit { event } if has_variable(event) => {
+                Some("an event with a variable, which matches anything")
+            }
+            _ => None,
+        });
+        fault.map_or(Ok(draft), |why| Err(Reader::new(&self.draft).invalid(why)))
     }
 }
 

@@ -51,8 +51,9 @@ impl Service for Cluster {
                 }
                 None => None,
             };
-            let terms = self.config.terms();
-            send_json(&mut stream, &Answer { proof, node, terms, space, founder, ticket }).await
+            let (terms, is_asked) = (self.config.terms(), self.is_asked());
+            let answer = Answer { proof, node, terms, space, founder, is_asked, ticket };
+            send_json(&mut stream, &answer).await
         })
     }
 }

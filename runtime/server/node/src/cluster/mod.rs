@@ -1,5 +1,8 @@
 //! A node as one of several replicas that are started alike. [`forming`] decides whether it founds their space or joins it,
 //! and whether it serves the space that it has.
+//!
+//! Replicas that have all lost their data cannot tell that from their first start. So they found a space only while a person
+//! asks one of them to. A flag would not do, since it stays in the settings.
 
 mod answering;
 mod comparing;
@@ -18,7 +21,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use synod_api::lacks_space;
+use synod_api::{Code, ErrorBody, error, lacks_space};
 use synod_bridge::PeerId;
 use synod_core::apply::MemberRole;
 use synod_core::group::forming::{self, Standing, Step};
@@ -33,9 +36,21 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const JOIN_PAUSE: Duration = Duration::from_secs(1);
 /// How often the log says what the replica waits for.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a request to create the space waits for the replicas.
+const FORMING_TIME: Duration = Duration::from_secs(30);
 const LEFT: &str = "this node has left the space, and joins again at its next start";
 
 type Others = BTreeMap<PeerId, (String, Standing<PeerId>)>;
+
+/// What the other replicas have answered.
+#[derive(Default)]
+struct Survey {
+    others: Others,
+    /// Why some answers are missing.
+    troubles: Vec<String>,
+    /// Whether a person waits at one of them for a new space.
+    is_asked: bool,
+}
 
 /// This node's part in a cluster.
 pub struct Cluster {
@@ -45,6 +60,8 @@ pub struct Cluster {
     standing: Mutex<Standing<PeerId>>,
     /// Why it lacks the space.
     waits_for: Mutex<String>,
+    /// Each request that waits for a new space holds a clone.
+    askers: Arc<()>,
     roll: Mutex<Roll>,
     confirmation: Arc<Confirmation>,
 }
@@ -64,6 +81,7 @@ impl Cluster {
         Ok(Arc::new(Self {
             roll: Mutex::new(Roll::new(config.peers.len())),
             confirmation,
+            askers: Arc::default(),
             key: Key::new(&config.read_key()?, &config.space),
             config,
             spaces: Arc::downgrade(spaces),
@@ -75,6 +93,29 @@ impl Cluster {
     /// Keeps what is meant for the cluster out of `local` until the space is there.
     pub(super) fn become_default(&self, spaces: &Spaces, agents: &Agents) -> Result<(), String> {
         spaces.anticipate(&self.config.space, agents).map_err(|e| e.message)
+    }
+
+    /// Whether this is the space of the cluster, and the node has yet to get it.
+    pub fn lacks(&self, name: &str) -> bool {
+        self.config.space == name
+            && self.spaces.upgrade().is_some_and(|it| !it.folder.has_space(name))
+    }
+
+    /// Lets the replicas found an empty space, unless one of them has the space. Waits until this one serves it.
+    pub async fn form(&self) -> Result<(), ErrorBody> {
+        let (_asker, begun) = (Arc::clone(&self.askers), Instant::now());
+        while !self.can_serve() {
+            if begun.elapsed() >= FORMING_TIME {
+                let why = self.why_unformed().unwrap_or_else(|| "it has no leader".to_owned());
+                return Err(error(Code::NoQuorum, format!("the cluster has not formed: {why}")));
+            }
+            sleep(INTERVAL / 5).await;
+        }
+        Ok(())
+    }
+
+    fn is_asked(&self) -> bool {
+        Arc::strong_count(&self.askers) > 1
     }
 
     /// Says why it cannot serve yet. Once all replicas can, any one may be replaced.
@@ -148,7 +189,7 @@ impl Cluster {
             };
             // After a recovery, the node may have writes that the others lack.
             if is_removed && space.superseded_by().is_none() {
-                let step = self.next_step(net, &self.survey(net).await.0);
+                let step = self.next_step(net, &self.survey(net).await.others);
                 if matches!(step, Step::Join(id, _) if id == space.id()) {
                     let moved = memberships.make_room(space, net).await;
                     match &moved {
@@ -184,10 +225,13 @@ impl Cluster {
     async fn acquire(&self, spaces: &Spaces, net: &Net, memberships: &Arc<Memberships>) {
         let (name, mut reported) = (&self.config.space, Instant::now());
         while !spaces.folder.has_space(name) {
-            let (others, troubles) = self.survey(net).await;
+            let Survey { others, troubles, is_asked } = self.survey(net).await;
             let step = self.next_step(net, &others);
             let is_final = step == Step::NameTaken;
-            let Err(why) = self.take(step, net, memberships, &others).await else { break };
+            let is_asked = is_asked || self.is_asked();
+            let Err(why) = self.take(step, is_asked, net, memberships, &others).await else {
+                break;
+            };
             let why = [vec![why], troubles].concat().join("; ");
             if is_final || spaces.folder.has_space(name) {
                 let why = format!("{why}; the node tries again only at its next start");
@@ -216,6 +260,7 @@ impl Cluster {
     async fn take(
         &self,
         step: Step<PeerId>,
+        is_asked: bool,
         net: &Net,
         memberships: &Arc<Memberships>,
         others: &Others,
@@ -228,6 +273,11 @@ impl Cluster {
             }
         };
         match step {
+            Step::Found | Step::Wait(Some(_)) if !is_asked => Err(format!(
+                "no listed replica has it. For a new cluster, run `synod space create {}` on one of them. If they have \
+                 lost their data, stop them, and `synod restore` a backup on one",
+                self.config.space
+            )),
             Step::Found => {
                 memberships.create(&self.config.space, true).await.map(drop).map_err(|e| e.message)
             }
@@ -271,10 +321,10 @@ impl Cluster {
         memberships.join(&ticket, Some(&self.config.space)).await.map(drop).map_err(|e| e.message)
     }
 
-    /// Returns the answers of the other replicas, and why some are missing.
-    async fn survey(&self, net: &Net) -> (Others, Vec<String>) {
+    async fn survey(&self, net: &Net) -> Survey {
         let contacts = self.roll.lock().contacts();
-        let (mut asked, mut others, mut troubles) = (Vec::new(), BTreeMap::new(), Vec::new());
+        let (mut asked, mut survey) = (Vec::new(), Survey::default());
+        let Survey { others, troubles, is_asked } = &mut survey;
         for (address, contact) in self.config.peers.iter().zip(contacts) {
             match contact {
                 Contact::Own => {}
@@ -295,6 +345,7 @@ impl Cluster {
                     troubles.push(format!("{} has other settings: {}", it.node, it.terms));
                 }
                 Ok(it) => {
+                    *is_asked |= it.is_asked;
                     let lacks = Standing::Lacks(it.founder.and_then(|id| id.parse().ok()));
                     others.insert(peer, (it.node, it.space.map_or(lacks, Standing::Has)));
                 }
@@ -304,6 +355,6 @@ impl Cluster {
             (!self.roll.lock().are_distinct())
                 .then(|| "two --cluster-peer addresses lead to one replica".to_owned()),
         );
-        (others, troubles)
+        survey
     }
 }

@@ -21,6 +21,9 @@ pub(super) struct Answer {
     pub(super) terms: String,
     pub(super) space: Option<[u8; 32]>,
     pub(super) founder: Option<String>,
+    /// Whether a person waits there for a new, empty space.
+    #[serde(default)]
+    pub(super) is_asked: bool,
     pub(super) ticket: Option<Result<String, String>>,
 }
 

@@ -17,7 +17,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-/// Maximum, and default, number of facts in a reply.
+/// Maximum number of facts in a reply.
 const MAX_FACTS: usize = 10_000;
 /// Maximum encoded size of the facts in a reply. The first fact may be larger.
 const MAX_BYTES: usize = 4 << 20;
@@ -44,7 +44,7 @@ impl FactReaders {
         }
     }
 
-    /// Returns the facts that match a pattern, as far as they fit into one reply.
+    /// Returns the facts that match a pattern, as far as they fit into one reply. Only a request with a `limit` gets a part of them.
     pub async fn first(
         &self,
         space: &Space,
@@ -59,6 +59,14 @@ impl FactReaders {
             ReadError::Scan(_) => error(Code::TooLarge, e.to_string()),
             e => error(Code::BadRequest, e.to_string()),
         })?;
+        if found.more && request.limit.is_none() {
+            let text = format!(
+                "more than {MAX_FACTS} facts or {} MiB match: set `all` for a stream of them, or \
+                 `limit` for the first ones",
+                MAX_BYTES >> 20
+            );
+            return Err(error(Code::TooLarge, text));
+        }
         match found.facts.len() {
             0..=MAX_INLINE => Ok(reply(found, &context)),
             _ => spawn_blocking(move || reply(found, &context)).await.map_err(|_| stopping_error()),

@@ -22,7 +22,6 @@ use synod_space::{
 };
 use synod_store::folder::random;
 use synod_supervisor::Agents;
-use synod_term::shape::is_variable;
 use tokio::sync::mpsc;
 
 /// Opens a client's session.
@@ -62,12 +61,6 @@ pub async fn broadcast(
     once: Option<Once>,
     is_awaited: bool,
 ) -> Result<Outcome, ErrorBody> {
-    if is_variable(&term) {
-        return Err(error(
-            Code::BadRequest,
-            "an event is a term, not a variable: give the variable a value",
-        ));
-    }
     let mut ops = vec![Op::Emit { event: term }];
     if !space.levels().keeps_spellings() {
         spellings::normalize(&mut ops);

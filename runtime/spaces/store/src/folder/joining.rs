@@ -180,7 +180,7 @@ pub(super) fn without_membership(root: &Path) -> Result<Vec<PathBuf>, FolderErro
 }
 
 /// Whether a space's folder makes this node a member or an observer.
-fn has_membership(folder: &Path) -> bool {
+pub(super) fn has_membership(folder: &Path) -> bool {
     [MEMBER, OBSERVER].iter().any(|name| folder.join(name).exists())
 }
 

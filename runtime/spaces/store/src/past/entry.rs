@@ -11,7 +11,7 @@ use synod_api::{LogEffect, LogEntry, rfc3339};
 use synod_core::agenda::WORKFLOW_FACTS;
 use synod_core::apply::{Applied, Effect, Outcome, State};
 use synod_core::causes;
-use synod_core::command::{Command, Mode, Origin, split_name};
+use synod_core::command::{Command, LetterNote, Mode, Origin, split_name};
 use synod_core::kb::Indicator;
 use synod_core::runs::RunNote;
 use synod_core::subject::Subjects;
@@ -131,6 +131,11 @@ fn common_entry(
     entry
 }
 
+fn describe_letter(trigger: &Bytes, reason: String, opener: &Opener) -> String {
+    let (trigger, reason) = (opener.shown(trigger), opener.reason(reason));
+    format!("{trigger} could not be handled: {}", reason.replace('\n', "; "))
+}
+
 /// Adds what a command itself tells. `session` is the label of its session.
 pub(super) fn describe_command(
     entry: &mut LogEntry,
@@ -159,7 +164,14 @@ pub(super) fn describe_command(
                     if to > from {
                         entry.handled = Some(format!("{from}-{to}"));
                     }
-                    entry.what = letter.map(|at| format!("handles the letter at {at}"));
+                    let handled = letter.map(|at| format!("handles the letter at {at}"));
+                    let added = LetterNote::all_in(&transaction.ops, entry.index)
+                        .map(|(_, it)| describe_letter(&it.event, it.reason, opener));
+                    let told: Vec<String> = handled.into_iter().chain(added).collect();
+                    if letter.is_none() && !told.is_empty() && entry.effects.is_empty() {
+                        "letter".clone_into(&mut entry.kind);
+                    }
+                    entry.what = (!told.is_empty()).then(|| told.join("; "));
                     entry.triggers =
                         record.triggers.iter().map(|term| opener.shown(term)).collect();
                     entry.sent = record.sent.iter().map(|term| opener.shown(term)).collect();
@@ -181,9 +193,7 @@ pub(super) fn describe_command(
         }
         Command::Letter(letter) => {
             "letter".clone_into(&mut entry.kind);
-            let (event, reason) = (opener.shown(&letter.event), opener.reason(letter.reason));
-            entry.what =
-                Some(format!("{event} could not be handled: {}", reason.replace('\n', "; ")));
+            entry.what = Some(describe_letter(&letter.event, letter.reason, opener));
             of_agent(entry, letter.agent);
         }
         Command::Release { agent, epoch } => {

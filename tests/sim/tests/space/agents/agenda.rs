@@ -5,7 +5,7 @@ use crate::space::check::Checker;
 use crate::space::clients::Requester;
 use crate::space::shell::Completion;
 use crate::space::world::{LAST, World};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use synod_agent_core::agenda::{Activity, Failed, Slot, due_activities, due_schedules, fire, note};
 use synod_core::agenda::{Entry, ONCE, SCHEDULES, SENDER, cancelled, result_in};
@@ -20,7 +20,8 @@ const POLICY: Policy =
     Policy { retries: 2, backoff: (20_000, 50_000), concurrency: 2, ..Policy::OF_GOAL };
 
 /// What the handler of a position plans. The keys are few, so that replacements and cancellations race with the rest.
-pub(super) fn planned_at(at: Position, now: u64) -> Option<Op> {
+/// Activities with one key take turns only from the fifth level on.
+pub(super) fn planned_at(at: Position, now: u64, may_queue: bool) -> Option<Op> {
     let key = |name: &str| {
         Term::structure(name, [Term::integer(at.index % if name == "job" { 11 } else { 3 })])
     };
@@ -29,14 +30,15 @@ pub(super) fn planned_at(at: Position, now: u64) -> Option<Op> {
         2 | 18 => schedule(Term::atom(ONCE)),
         7 => schedule(Term::structure("every", [Term::Float(0.5)])),
         11 | 19 => cancelled(SCHEDULES, key("ring")),
-        5 | 13 | 21 => {
+        n @ (5 | 13 | 21) => {
+            let replaces = n == 5 || !may_queue;
             let work = Term::structure("work", [Term::integer(at.index), Term::integer(at.n)]);
             let progress = Progress { cause: Term::EMPTY, failed: 0, error: String::new() }.term();
             Entry {
                 owner: AGENT.to_owned(),
                 key: key("job"),
                 due: 0,
-                rule: POLICY.term(),
+                rule: Policy { replaces, ..POLICY }.term(),
                 work,
                 progress,
             }
@@ -109,30 +111,33 @@ impl Driver {
     }
 }
 
-/// What is planned and not over, by its encoded key. It knows nothing of the numbers by which the state decides.
+/// What is planned and not over, by its encoded key and in its turn. It knows nothing of the numbers by which the state decides.
 #[derive(Default)]
-pub(super) struct Promised(BTreeMap<Vec<u8>, Entry>);
+pub(super) struct Promised(BTreeMap<Vec<u8>, VecDeque<Entry>>);
 
 impl Promised {
+    fn take(&mut self, key: &[u8]) -> Option<Entry> {
+        self.0.get_mut(key)?.pop_front()
+    }
+
     pub(super) fn committed(&mut self, now: u64, checker: &mut Checker, transaction: &Transaction) {
         let is_of_handler = matches!(transaction.origin, Origin::Agent { .. });
         for op in &transaction.ops {
             match op {
                 Op::Emit { event } if shape::predicate(event) == Some(("ring", 1)) => {
-                    let planned = self.0.remove(&**event).expect("it comes twice, or is cancelled");
+                    let planned = self.take(event).expect("it comes twice, or is cancelled");
                     assert!(planned.due <= now, "{planned:?} is early");
                     checker.count("scheduled events", 1);
                 }
                 Op::Note { note } if let Some((_, key, result)) = result_in(note) => {
-                    let planned = self.0.remove(key).expect("it ends twice, or is cancelled");
+                    let planned = self.take(key).expect("it ends twice, or is cancelled");
                     assert_eq!(shape::argument(result, 1), planned.work.encode().ok().as_deref());
                     checker.count("results", 1);
                 }
                 Op::Note { note } if let Some(new) = Entry::decode(note) => {
-                    let key = new.key.encode().unwrap();
-                    let is_same = self
-                        .0
-                        .get(&key)
+                    let pending = self.0.entry(new.key.encode().unwrap()).or_default();
+                    let is_same = pending
+                        .front()
                         .is_some_and(|old| (&old.rule, &old.work) == (&new.rule, &new.work));
                     if new.owner == AGENT && !is_of_handler {
                         assert!(
@@ -142,7 +147,12 @@ impl Promised {
                         );
                         checker.count("retries", 1);
                     } else if !is_same || new.rule == Term::atom(ONCE) {
-                        self.0.insert(key, new);
+                        if new.rule != POLICY.term() {
+                            pending.clear();
+                        }
+                        checker
+                            .count("activities that wait their turn", (!pending.is_empty()).into());
+                        pending.push_back(new);
                     }
                 }
                 Op::Note { note } if shape::predicate(note) == Some(("$retried", 3)) => {
@@ -151,7 +161,7 @@ impl Promised {
                 Op::Note { note } if shape::predicate(note) == Some(("$cancelled", 2)) => {
                     checker.count(
                         "cancellations",
-                        self.0.remove(shape::argument(note, 2).unwrap()).is_some().into(),
+                        self.take(shape::argument(note, 2).unwrap()).is_some().into(),
                     );
                 }
                 _ => {}
@@ -160,7 +170,11 @@ impl Promised {
     }
 
     pub(super) fn check_done(&self) {
-        let left = self.0.values().find(|it| it.due < (LAST + Duration::from_secs(4)).as_micros());
+        let left = self
+            .0
+            .values()
+            .flatten()
+            .find(|it| it.due < (LAST + Duration::from_secs(4)).as_micros());
         assert_eq!(left, None, "it was never carried out");
     }
 }

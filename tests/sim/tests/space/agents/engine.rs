@@ -70,6 +70,8 @@ pub(super) struct Engine {
     pub(super) is_hung: bool,
     /// Whether its handlers use schedules and activities.
     pub(super) plans: bool,
+    /// Whether they start activities that wait for others with their key.
+    pub(super) may_queue: bool,
     /// Whether they leave watches and timers alone, as partitions have to.
     pub(super) is_plain: bool,
     batch: u64,
@@ -137,7 +139,8 @@ impl Engine {
                 None => list.handle(trigger, at, now),
             }
             list.ops.extend(
-                at.filter(|_| self.plans).and_then(|at| super::agenda::planned_at(at, now)),
+                at.filter(|_| self.plans)
+                    .and_then(|at| super::agenda::planned_at(at, now, self.may_queue)),
             );
             done += 1;
             if list.ends_batch {

@@ -91,6 +91,7 @@ pub(super) fn program(world: &World) -> Program {
         events: true,
         datagrams: false,
         wants_details: false,
+        start: None,
     }
 }
 
@@ -208,7 +209,9 @@ impl Shell {
 
     fn hear_engine(&mut self, world: &mut World) -> Option<Input<Rc<()>>> {
         let plans = self.view(world)?.has_second_level() && world.now < LAST;
+        let may_queue = self.view(world)?.has_fifth_level();
         let engine = self.engine.as_mut().expect("it listens to no engine");
+        engine.may_queue = may_queue;
         (engine.plans, engine.is_plain) = (plans, world.agents.oracle.router.is_some());
         let step = || engine.step(world.now.as_micros(), &mut world.rng);
         Some(self.is_killed.take().map(Err).or_else(step)?.map_or_else(Input::Died, Input::Frame))
@@ -365,6 +368,10 @@ impl View for Sight<'_> {
             let at = |n: &u32| Position { index: change.index, n: *n };
             change.effects.iter().any(|(n, it)| it.is_trigger() && at(n) >= from)
         })
+    }
+
+    fn has_fifth_level(&self) -> bool {
+        self.run.state().level() >= synod_core::level::Level::FIFTH
     }
 
     fn has_second_level(&self) -> bool {

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use synod_agent_core::partitions::Router;
 use synod_core::apply::{Change, Effect, Outcome, Partitioning};
-use synod_core::command::{Command, Letter, Op, Origin, Transaction, split_name};
+use synod_core::command::{Command, LetterNote, Op, Origin, Transaction, split_name};
 use synod_core::kb::Position;
 use synod_core::time::Time;
 use synod_engine_api::frame::Trigger;
@@ -94,9 +94,18 @@ impl Oracle {
                 })) => {
                     self.partition = split_name(&name).1;
                     ops.iter().for_each(|op| self.wrote(checker, op, letter));
+                    // The model engine gives each letter a run of its own.
+                    for (at, letter) in LetterNote::all_in(&ops, index) {
+                        self.set_aside(checker, &letter.event, at);
+                    }
                     self.pass(to);
                 }
-                Some(Command::Letter(letter)) => self.set_aside(checker, &letter),
+                Some(Command::Letter(letter)) => {
+                    self.partition = split_name(&letter.agent).1;
+                    let at = Position { n: letter.to.n.saturating_sub(1), ..letter.to };
+                    self.set_aside(checker, &letter.event, at);
+                    self.pass(letter.to);
+                }
                 _ => self.expect(now, index),
             }
         }
@@ -151,9 +160,8 @@ impl Oracle {
         }
     }
 
-    fn set_aside(&mut self, checker: &mut Checker, letter: &Letter) {
-        self.partition = split_name(&letter.agent).1;
-        if let Some(at) = position_in(&letter.event) {
+    fn set_aside(&mut self, checker: &mut Checker, trigger: &[u8], position: Position) {
+        if let Some(at) = position_in(trigger) {
             let deaths = self.deaths.get(&at).copied().unwrap_or(0);
             assert!(
                 deaths >= 3 || throws(at) && !kills(at),
@@ -162,10 +170,9 @@ impl Oracle {
             self.take(at);
             self.letters.insert(at);
             checker.count("letters", 1);
-        } else if synod_term::shape::predicate(&letter.event) == Some(("activity", 2)) {
-            self.take(Position { n: letter.to.n - 1, ..letter.to });
+        } else if synod_term::shape::predicate(trigger) == Some(("activity", 2)) {
+            self.take(position);
         }
-        self.pass(letter.to);
     }
 
     /// Checks that a trigger is the next one. Returns whether it is an event.

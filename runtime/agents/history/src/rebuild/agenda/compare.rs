@@ -43,11 +43,12 @@ pub(super) fn disputes(all: &Agendas, agent: &str) -> Vec<Dispute> {
     let activities: BTreeSet<&Key> =
         all.activities.keys().chain(all.held_activities.keys()).collect();
     let schedules = schedules.into_iter().filter_map(|key| of_schedule(all, agent, key));
-    schedules.chain(activities.into_iter().filter_map(|key| of_activity(all, key))).collect()
+    schedules.chain(activities.into_iter().flat_map(|key| of_activities(all, key))).collect()
 }
 
 fn of_schedule(all: &Agendas, agent: &str, key: &Key) -> Option<Dispute> {
-    let (pending, held) = (all.schedules.get(key), all.held_schedules.get(key));
+    let is_own = |it: &&Planned| it.author.as_ref().is_none_or(|author| author == agent);
+    let (pending, held) = (all.schedules.get(key).filter(is_own), all.held_schedules.get(key));
     let came =
         all.occurrences.get(key).filter(|it| held.is_some_and(|held| held.number < it.number));
     // The event of an earlier schedule may have come before the agent got to the handler that set this one.
@@ -60,7 +61,7 @@ fn of_schedule(all: &Agendas, agent: &str, key: &Key) -> Option<Dispute> {
             pending.entry.rule == wanted.entry.rule
                 && (wanted.repeats() || pending.entry.due == wanted.entry.due)
         }
-        (Some(pending), None) => pending.author.as_ref().is_some_and(|author| author != agent),
+        (Some(_), None) => false,
         (None, wanted) => wanted.is_none(),
     };
     let due = wanted.zip(came).filter(|(wanted, came)| wanted.entry.due <= came.time);
@@ -70,13 +71,22 @@ fn of_schedule(all: &Agendas, agent: &str, key: &Key) -> Option<Dispute> {
     (!is_settled).then_some(Dispute { key, pending, wanted, due })
 }
 
-fn of_activity(all: &Agendas, key: &Key) -> Option<Dispute> {
-    let (pending, wanted) = (all.activities.get(key), all.held_activities.get(key));
-    let is_settled =
-        pending.zip(wanted).is_some_and(|(one, other)| one.entry.work == other.entry.work);
-    let (key, pending, wanted) =
-        (EntryKey::Activity(key.clone()), pending.cloned(), wanted.cloned());
-    (!is_settled).then_some(Dispute { key, pending, wanted, due: None })
+fn of_activities(all: &Agendas, key: &Key) -> Vec<Dispute> {
+    let [pending, wanted] = [&all.activities, &all.held_activities]
+        .map(|it| it.get(key).map_or(&[][..], Vec::as_slice));
+    let only_in = |these: &[Planned], those: &[Planned]| {
+        let is_missing =
+            |it: &&Planned| those.iter().all(|other| other.entry.work != it.entry.work);
+        these.iter().filter(is_missing).cloned().collect::<Vec<_>>()
+    };
+    let (pending, wanted) = (only_in(pending, wanted), only_in(wanted, pending));
+    let dispute = |n| Dispute {
+        key: EntryKey::Activity(key.clone()),
+        pending: pending.get(n).cloned(),
+        wanted: wanted.get(n).cloned(),
+        due: None,
+    };
+    (0..pending.len().max(wanted.len())).map(dispute).collect()
 }
 
 /// Decides the disputes by who has written their entries. The space has `pending` schedules.

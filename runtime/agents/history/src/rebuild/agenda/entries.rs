@@ -60,9 +60,10 @@ pub(super) struct Occurrence {
 #[derive(Default)]
 pub(super) struct Agendas {
     pub(super) schedules: BTreeMap<Key, Planned>,
-    pub(super) activities: BTreeMap<Key, Planned>,
+    /// Those with one key are in the order of their turns.
+    pub(super) activities: BTreeMap<Key, Vec<Planned>>,
     pub(super) held_schedules: BTreeMap<Key, Planned>,
-    pub(super) held_activities: BTreeMap<Key, Planned>,
+    pub(super) held_activities: BTreeMap<Key, Vec<Planned>>,
     pub(super) occurrences: BTreeMap<Key, Occurrence>,
 }
 
@@ -123,6 +124,12 @@ impl Agendas {
         let open = move || stored.map(|entries| by_key(&here, entries));
         let [schedules, activities, held_schedules, held_activities, occurrences] =
             tokio::task::spawn_blocking(open).await.map_err(|_| stopping())?;
+        // Of the schedules that several agents have for an event, this agent's counts.
+        let one = |(key, all): (Key, Vec<Planned>)| {
+            Some((key, all.into_iter().max_by_key(|it| it.author.as_deref() == Some(agent))?))
+        };
+        let [schedules, held_schedules, occurrences] = [schedules, held_schedules, occurrences]
+            .map(|all| all.into_iter().filter_map(one).collect::<BTreeMap<_, _>>());
         let occurrence =
             |(key, it): (Key, Planned)| (key, Occurrence { number: it.number, time: it.entry.due });
         let occurrences = occurrences.into_iter().map(occurrence).collect();
@@ -200,9 +207,10 @@ impl Agendas {
     }
 
     fn add_result(&mut self, key: &[u8], index: u64) {
-        let key = key_of(key);
-        if self.held_activities.get(&key).is_some_and(|it| it.may_precede(index)) {
-            self.held_activities.remove(&key);
+        if let Some(all) = self.held_activities.get_mut(&key_of(key))
+            && all.first().is_some_and(|it| it.may_precede(index))
+        {
+            all.remove(0);
         }
     }
 }
@@ -214,9 +222,11 @@ fn stored(state: &State, owner: &str) -> Vec<(i64, Bytes)> {
 }
 
 /// Opens entries. Those about forgotten subjects are never carried out, and are left out.
-fn by_key(space: &Space, entries: Vec<(i64, Bytes)>) -> BTreeMap<Key, Planned> {
+fn by_key(space: &Space, entries: Vec<(i64, Bytes)>) -> BTreeMap<Key, Vec<Planned>> {
     let open = |(number, stored): (i64, Bytes)| {
         Planned::of(number, &space.subjects().open_term(&stored).of(&stored)?)
     };
-    entries.into_iter().filter_map(open).collect()
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    entries.into_iter().filter_map(open).for_each(|(key, it)| all.entry(key).or_default().push(it));
+    all
 }

@@ -149,12 +149,15 @@ impl AgendaDifference {
     /// After a swap, has the rebuild hold the activities of the previous program. If that fails, `back` names them once more.
     pub(super) async fn realign(&self, space: &Space, agent: &str) {
         let owner = Held::Activities.owner(agent);
-        let held = |(kind, entry): &(Mismatch, Entry)| match kind {
-            Mismatch::NotStarted => note(&agenda::cancelled(&owner, entry.key.clone())),
-            _ => note(&Entry { owner: owner.clone(), ..entry.clone() }.note()),
+        let held = |(kind, entry): &(Mismatch, Entry)| {
+            let removal = (*kind != Mismatch::NotWanted)
+                .then(|| agenda::cancelled(&owner, entry.key.clone()));
+            let addition = (*kind != Mismatch::NotStarted)
+                .then(|| Entry { owner: owner.clone(), ..entry.clone() }.note());
+            removal.into_iter().chain(addition).filter_map(|it| note(&it))
         };
         for some in self.found.activities.chunks(REALIGNED_AT_ONCE) {
-            let ops = some.iter().filter_map(held).collect();
+            let ops = some.iter().flat_map(held).collect();
             let draft = Draft { version: 0, reads: Vec::new(), ops };
             if !matches!(super::written(commit_draft(space, &[], draft).await), Ok(true)) {
                 return;

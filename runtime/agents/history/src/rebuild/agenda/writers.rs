@@ -6,7 +6,7 @@ use crate::rebuild::history::all_commands;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_agent_core::history::is_repeated_call;
 use synod_api::ErrorBody;
-use synod_core::agenda::{SCHEDULES, cancelled_in, owner_in};
+use synod_core::agenda::{SCHEDULES, author_in, cancelled_in, owner_in};
 use synod_core::command::{Command, Op, Origin, whole_name};
 use synod_core::runs::RunNote;
 use synod_space::Space;
@@ -63,7 +63,7 @@ pub(super) async fn find(
             let key = key_of(shape::argument(&note, 2).unwrap_or_default());
             let key =
                 if owner == SCHEDULES { EntryKey::Schedule(key) } else { EntryKey::Activity(key) };
-            if !keys.contains(&key) {
+            if !keys.contains(&key) || author_in(&note).is_some_and(|it| it != agent) {
                 continue;
             }
             let progress =

@@ -129,7 +129,7 @@ nth([_|Xs], I, N, X) :- I \== N, J is I+1, nth(Xs, J, N, X).
 sort(Xs, Set) :-
     list(Xs),
     ( dialect(swi) -> true ; may_be_list(Set) ),
-    '$check_sorted'(set, Xs, Set).
+    '$check_sorted'(standard, Xs, Set).
 
 msort(Xs, Sorted) :- list(Xs), '$check_sorted'(all, Xs, Sorted).
 

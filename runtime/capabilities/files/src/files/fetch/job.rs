@@ -90,6 +90,10 @@ impl Jobs {
         self.all.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
+    pub(crate) fn is_under_way(&self, hash: Hash) -> bool {
+        self.under_way().iter().any(|job| job.hash == hash)
+    }
+
     /// Stops the fetches of a hash. None begins while the guard is held.
     pub(crate) async fn stop(&self, hash: Hash) -> OwnedMutexGuard<()> {
         self.under_way().iter().filter(|job| job.hash == hash).for_each(|job| job.stop());

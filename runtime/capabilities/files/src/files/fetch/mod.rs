@@ -73,6 +73,13 @@ fn claims(offers: Vec<(Place, Offer)>, held: &[Held]) -> Vec<Claim> {
 }
 
 impl Located {
+    /// What a peer has offered unasked. Others are asked only if it fails.
+    pub(crate) fn at(place: Place, offer: Offer, search: Search) -> Self {
+        let hash = offer.hash;
+        let found = Found { offers: vec![(place, offer)], is_partial: true, ..Found::default() };
+        Self { hash, search, held: Vec::new(), found }
+    }
+
     /// The names of the peers that offer it.
     pub(crate) fn names(&self) -> BTreeMap<PeerId, String> {
         self.found.offers.iter().map(|(place, _)| (place.peer, place.node.clone())).collect()

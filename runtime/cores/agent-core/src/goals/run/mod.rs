@@ -307,6 +307,7 @@ impl<R> Run<R> {
                 at_least: goal.context.as_of.unwrap_or(known),
                 is_read_only: context.only_reads(),
                 tells_reads: context.tells_reads,
+                unpaged: unpaged(goal),
                 secrets: context.secrets.clone(),
                 known: context.known.as_deref().cloned().map(Box::new),
             };
@@ -343,6 +344,12 @@ fn first_chunk<R>(goal: &Goal<R>, is_sliced: bool) -> u32 {
         0 => 1,
         chunk => chunk,
     }
+}
+
+/// Another agent may want no further answer, whatever its chunk is.
+fn unpaged<R>(goal: &Goal<R>) -> u64 {
+    let takes_all = goal.chunk == 0 && !matches!(goal.kind, GoalKind::Call);
+    if takes_all { goal.limit.unwrap_or(u64::MAX) } else { 0 }
 }
 
 /// No answer is computed in vain, since that may write.

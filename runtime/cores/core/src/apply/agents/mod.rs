@@ -10,15 +10,17 @@ mod tests;
 
 use super::outcome::{Outcome, Refusal};
 use crate::command::{
-    Claim, Declaration, Layout, MAX_LETTERS, Mode, Rewind, partition_name, whole_name,
+    Claim, Declaration, Layout, LetterNote, MAX_LETTERS, Mode, Op, Rewind, partition_name,
+    whole_name,
 };
 use crate::kb::Position;
+use crate::level::Level;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
 /// The maximum number of agents in a space.
 pub const MAX_AGENTS: usize = 4096;
-/// The maximum total size of the events of an agent's letters, in bytes. The newest letter is always kept.
+/// The maximum total size of the events of an agent's letters, in bytes, below the fifth level. The newest letter is always kept.
 pub const MAX_LETTER_BYTES: usize = 4 << 20;
 /// The maximum number of an agent's earlier layouts that still matter.
 pub(super) const MAX_EARLIER_LAYOUTS: usize = 12;
@@ -101,6 +103,7 @@ impl Agents {
         &mut self,
         command: &CursorMove<'_>,
         mut letter: DeadLetter,
+        level: Level,
     ) -> Outcome {
         let (CursorMove { agent: name, from, to, .. }, index) = (*command, letter.index);
         let position = match to.n.checked_sub(1) {
@@ -112,7 +115,8 @@ impl Agents {
         };
         // Another partition may have taken the last room since the sender has looked.
         let fits = |it: &&mut Agent| {
-            it.partitioning.layout.count == 0
+            level >= Level::FIFTH
+                || it.partitioning.layout.count == 0
                 || it.has_room_for_letter(position, letter.event.len())
         };
         let Some(agent) = self.by_name.get_mut(whole_name(name)).filter(fits) else {
@@ -120,8 +124,20 @@ impl Agents {
         };
         // A copy, since a slice would keep the whole log record in memory.
         letter.event = Bytes::copy_from_slice(&letter.event);
-        agent.add_letter(position, letter);
+        agent.letters.insert(position, letter);
+        if level < Level::FIFTH {
+            agent.drop_oldest_letters();
+        }
         Outcome::Committed(index)
+    }
+
+    /// Adds the letters of an agent's transaction, which is committed at an index.
+    pub(super) fn add_noted_letters(&mut self, name: &str, ops: &[Op], index: u64) {
+        for (position, LetterNote { event, reason, time, .. }) in LetterNote::all_in(ops, index) {
+            if let Some(agent) = self.by_name.get_mut(whole_name(name)) {
+                agent.letters.insert(position, DeadLetter { event, reason, index, time });
+            }
+        }
     }
 
     pub(super) fn drop_letters(&mut self, name: &str, positions: &[Position]) {
@@ -213,6 +229,18 @@ impl Agent {
         self.last.as_ref().map_or(0, |(seq, _)| *seq).saturating_add(1)
     }
 
+    /// Returns a copy that lacks the letters, of which there may be very many.
+    pub fn without_letters(&self) -> Self {
+        Self {
+            holder: self.holder.clone(),
+            declared: self.declared.clone(),
+            last: self.last.clone(),
+            letters: BTreeMap::new(),
+            partitioning: self.partitioning.clone(),
+            ..*self
+        }
+    }
+
     /// Returns its epoch, if it has had no other.
     pub fn first_epoch(&self) -> Option<u64> {
         (self.claimed_after == 0).then_some(self.epoch)
@@ -247,9 +275,8 @@ impl Agent {
         count == 0 || count < MAX_LETTERS && bytes <= MAX_LETTER_BYTES
     }
 
-    /// Adds a letter, and removes the oldest ones beyond the limits.
-    fn add_letter(&mut self, position: Position, letter: DeadLetter) {
-        self.letters.insert(position, letter);
+    /// Removes the oldest letters beyond the limits of the first four levels.
+    fn drop_oldest_letters(&mut self) {
         let mut bytes: usize = self.letters.values().map(|letter| letter.event.len()).sum();
         while self.letters.len() > 1
             && (self.letters.len() > MAX_LETTERS || bytes > MAX_LETTER_BYTES)

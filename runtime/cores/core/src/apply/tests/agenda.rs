@@ -1,7 +1,7 @@
 use super::*;
 use crate::agenda::{
-    Displaced, Entry, ONCE, SCHEDULES, SENDER, cancelled, ended, handled, predicate, result,
-    retried, schedule_progress, taken,
+    Entry, ONCE, RETRY, SCHEDULES, SENDER, author_in, cancelled, cancelled_by, ended, handled,
+    predicate, result, retried, schedule_progress, taken,
 };
 use crate::level::Level;
 use crate::subject::Declared;
@@ -161,7 +161,7 @@ fn no_key_misses_its_entry_while_subjects_are_being_sealed() {
 }
 
 #[test]
-fn a_change_tells_of_a_replaced_schedule_and_of_a_false_sender() {
+fn a_change_tells_of_a_false_sender() {
     let mut space = raised();
     space.expect(&open(SENDER, 1));
     let (session, mut seq) = (space.state.index(), 0);
@@ -170,15 +170,85 @@ fn a_change_tells_of_a_replaced_schedule_and_of_a_false_sender() {
         let command = by_session(session, seq, 0, Draft { ops, ..nothing(0) });
         space.state.apply(0, &command.encode()).change.unwrap()
     };
-    let set = |by| {
-        let progress = schedule_progress(by, Term::EMPTY);
-        note(&Entry { progress, ..Entry::schedule(1.into(), 5, Term::atom(ONCE)) }.note())
-    };
-    let Change { by, effects, .. } = change(&mut space, vec![set("a"), set("a"), set("b")]);
-    let [_, _, _, (2, Effect::Noted { note: told })] = &effects[..] else { panic!("{effects:?}") };
-    let event = encoded(&1.into());
-    assert_eq!(Displaced::of(told), Some(Displaced { event: Some(&event), old: "a", new: "b" }));
-    assert_eq!(by, "client:schedule");
+    assert_eq!(change(&mut space, vec![plan(1, 5, ONCE)]).by, "client:schedule");
     let firing = vec![note(&taken(queue(&space)[0].1)), Op::Emit { event: p(1, 1) }];
     assert_eq!(change(&mut space, firing).by, SENDER);
+}
+
+fn at_level(level: Level) -> Space {
+    let mut space = Space::new();
+    space.expect(&Command::Raise { level, last_id: 0 });
+    space
+}
+
+/// Starts work under the key `k`. Any `retries` will do for other options.
+fn mail(work: i64, retries: i64, replaces: i64) -> Op {
+    let rule = Term::structure(RETRY, [0, retries, 0, 0, 0, 0, 0, 0, replaces].map(Term::Integer));
+    let entry = Entry::schedule(Term::atom("k"), 0, rule);
+    note(&Entry { owner: "a".into(), work: work.into(), ..entry }.note())
+}
+
+/// Returns the work whose turn it is with its number, and how many activities have not ended.
+fn turn(space: &Space) -> (Term, i64, usize) {
+    let ready: Vec<_> = space.state.agenda().ready_queues("a").flatten().collect();
+    let [&(_, number)] = ready[..] else { panic!("{ready:?}") };
+    let work = Entry::decode(&space.state.planned(number).unwrap()).unwrap().work;
+    (work, number, attempts(space).len())
+}
+
+#[test]
+fn different_work_under_one_key_takes_turns() {
+    let mut space = at_level(Level::FIFTH);
+    space.write(vec![mail(1, 0, 0), mail(2, 0, 0), mail(1, 5, 0), mail(3, 0, 0), mail(2, 0, 0)]);
+    for (work, left) in [(1, 3), (2, 2), (3, 1)] {
+        space.write(vec![note(&retried(turn(&space).1, 7, Term::atom("failed")))]);
+        let before = turn(&space);
+        space = space.restored();
+        assert_eq!((&before.0, before.2, &turn(&space)), (&work.into(), left, &before));
+        space.write(vec![note(&ended(before.1, true))]);
+    }
+    assert_eq!(attempts(&space), []);
+}
+
+#[test]
+fn activities_are_replaced_or_cancelled_only_on_request() {
+    let mut space = at_level(Level::FIFTH);
+    space.write(vec![mail(1, 0, 0), mail(2, 0, 0), mail(3, 0, 1)]);
+    let replaced = turn(&space);
+    assert_eq!((&replaced.0, replaced.2), (&3.into(), 1));
+    space.write(vec![mail(4, 0, 0), mail(3, 0, 1)]);
+    assert_eq!(turn(&space), replaced, "the same work goes on");
+    space.write(vec![mail(4, 0, 0), note(&cancelled_by("a", Term::atom("k"), "a"))]);
+    assert!(space.state.kb().is_empty());
+
+    let mut old = at_level(Level::FOURTH);
+    old.write(vec![mail(1, 0, 0), mail(2, 0, 0)]);
+    assert_eq!((turn(&old).0, turn(&old).2), (2.into(), 1), "as in the logs of 0.5.0");
+}
+
+#[test]
+fn each_agent_has_its_own_schedule_of_an_event() {
+    let set = |by, due, rule| {
+        let progress = schedule_progress(by, Term::EMPTY);
+        note(&Entry { progress, ..Entry::schedule(1.into(), due, Term::atom(rule)) }.note())
+    };
+    let all = |space: &Space| {
+        let author = |n| author_in(&space.state.planned(n).unwrap()).unwrap().to_owned();
+        queue(space).into_iter().map(|(due, n)| format!("{}{due}", author(n))).collect::<Vec<_>>()
+    };
+    let cancel = |by| note(&cancelled_by(SCHEDULES, 1.into(), by));
+    let mut space = at_level(Level::FIFTH);
+    space.write(vec![plan(1, 4, ONCE), set("a", 5, ONCE), set("b", 6, ONCE), set("a", 7, ONCE)]);
+    assert_eq!(all(&space.restored()), ["b6", "a7"]);
+    space.write(vec![set("a", 8, "daily"), set("b", 9, "daily"), set("c", 9, "weekly")]);
+    assert_eq!(all(&space), ["a8", "b8", "c9"]);
+    space.write(vec![cancel("a")]);
+    assert_eq!(all(&space), ["b8", "c9"]);
+    space.write(vec![cancel("d")]);
+    assert!(space.state.kb().is_empty());
+
+    let mut old = at_level(Level::FOURTH);
+    old.write(vec![set("a", 5, ONCE), set("b", 6, ONCE)]);
+    assert!(matches!(old.write(vec![cancel("b")]), Outcome::Refused(_, Refusal::Malformed)));
+    assert_eq!(all(&old), ["b6"], "as in the logs of 0.5.0");
 }

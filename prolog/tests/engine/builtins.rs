@@ -1,0 +1,48 @@
+//! What Scryer gets wrong about atoms, text and numbers is right wherever the goal stands.
+
+use super::node::{Node, Options};
+
+crate::tests! {
+    goals_hold_in_clauses_dynamic_rules_and_queries
+    constraints_compute_integers_that_select_clauses
+}
+
+fn goals_hold_in_clauses_dynamic_rules_and_queries() {
+    let mut wrong = Vec::new();
+    for paragraph in include_str!("../builtins.txt").split("\n\n").skip(1) {
+        let (clauses, goals) = paragraph.split_once("\n?- ").unwrap();
+        let goals: Vec<_> = goals.trim_end().split("\n?- ").collect();
+        let mut program = format!("{clauses}\n:- dynamic([loaded/1, asserted/1]).\n");
+        for name in ["fixed", "loaded"] {
+            program
+                .extend(goals.iter().zip(0..).map(|(goal, n)| format!("{name}({n}) :- {goal}.\n")));
+        }
+        for evaluates in [false, true] {
+            let mut node = Node::start(&program, Options { evaluates, ..Options::side() });
+            for (n, goal) in goals.iter().enumerate() {
+                let asserted = format!("assertz(( asserted({n}) :- {goal} )), asserted({n})");
+                for query in [&format!("fixed({n})"), &format!("loaded({n})"), &asserted, *goal] {
+                    let (answers, end) = node.query(&format!(r"\+ \+ ( {query} )"));
+                    if answers.len() != 1 {
+                        wrong.push(format!("{goal} as {query:.10}, {evaluates}: {end:?}"));
+                    }
+                }
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+fn constraints_compute_integers_that_select_clauses() {
+    let program = "
+:- use_module(library(clpz)).
+side(0, heads). side(1, tails).
+toss(A, X) :- D #= B-A, B #= A+1, side(D, X).
+half(A, X) :- D #= B // A, B #= A+1, side(D, X).
+sign(Bits, X) :- D #= -(A >> Bits), A = -1, side(D, X).
+";
+    let mut node = Node::start(program, Options::side());
+    for goal in ["toss(1798349104000000001, X)", "half(1798349104000000001, X)", "sign(64, X)"] {
+        assert_eq!(node.query(goal).0, ["X = tails"], "{goal}");
+    }
+}
