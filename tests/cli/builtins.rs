@@ -86,6 +86,7 @@ fn check_outcomes(name: &str) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn what_the_engine_is_built_without_throws() {
     check_outcomes("missing.txt");
 }
@@ -97,6 +98,7 @@ fn odd_arguments_give_an_error_or_the_right_answer() {
 
 /// `tests/long/builtins` has all cases, and the other libraries. The comparison needs `swipl`.
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn no_argument_ends_an_engine_or_gives_another_outcome_than_in_swi_prolog() {
     const TEST: &str =
         "cli::builtins::no_argument_ends_an_engine_or_gives_another_outcome_than_in_swi_prolog";

@@ -25,6 +25,7 @@ fn code(node: &Node, path: &str, body: &Value) -> String {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn programs_write_terms_up_to_their_limits() {
     let world = World::new();
     let node = world.up_with("terms", TERMS);

@@ -55,6 +55,7 @@ impl Tested {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn workflows_take_their_steps_in_a_test_and_fail_it_when_they_park() {
     let (program, tests) =
         (include_str!("exploring/flows.pl"), include_str!("exploring/flows_test.pl"));
@@ -77,6 +78,7 @@ fn workflows_take_their_steps_in_a_test_and_fail_it_when_they_park() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_search_has_the_orders_of_a_node_and_never_passes_untried() {
     let (program, tests) =
         (include_str!("exploring/log.pl"), include_str!("exploring/log_test.pl"));
@@ -127,6 +129,7 @@ const RACES: [(&str, &str, &str, usize); 3] = [
 ];
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn races_in_orders_are_found_and_their_printed_tests_pass_after_the_fix() {
     let name = "the_books_balance_in_every_order";
     for engine in engines("races_in_orders_are_found") {
@@ -151,6 +154,7 @@ fn races_in_orders_are_found_and_their_printed_tests_pass_after_the_fix() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_tests_of_the_trip_pass_and_are_accepted_by_check() {
     let (world, tests) =
         (World::on_loopback(), concat!(env!("CARGO_MANIFEST_DIR"), "/examples/trip_test.pl"));
@@ -186,6 +190,7 @@ fn the_seats_of_the_readme_lose_no_payment() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_search_skips_only_the_orders_that_commute() {
     let (program, tests) =
         (include_str!("exploring/apart.pl"), include_str!("exploring/apart_test.pl"));
@@ -218,6 +223,7 @@ fn a_long_search_shows_its_progress_and_keeps_to_its_budget() {
 
 /// Together, the steps that bring the condition about take longer than the time limit.
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn each_step_after_the_end_of_an_order_has_its_own_time_limit() {
     let program = ":- use_module(library(synod)).
 :- use_module(library(time)).

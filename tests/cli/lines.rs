@@ -180,6 +180,7 @@ fn mark(said: &[String]) -> String {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn what_ended_early_goes_on_and_sends_nothing_twice() {
     const LINES: usize = 60_000;
     let world = World::new();

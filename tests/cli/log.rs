@@ -302,6 +302,7 @@ fn a_closed_pipe_ends_everything_quietly() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_past_answers_from_a_file_a_folder_and_a_node() {
     let world = World::new();
     let last = shop(&world);

@@ -182,6 +182,7 @@ fn without_a_terminal_goals_are_read_and_answers_printed() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn what_is_no_text_or_too_long_is_told_and_nothing_more_read() {
     let (world, _node) = shop();
     let ran = piped(&world, b"true.\n\x7fELF\x02\x01\xff\xfe\0\0\ntrue.\n");

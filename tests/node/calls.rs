@@ -103,6 +103,7 @@ say(X) :- write(said(X)), nl.
 ";
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn answers_may_be_large_and_many_and_a_lost_node_is_named() {
     let mut group = Group::of_three();
     let library = group.places[1].world.program("library.pl", LARGE);
@@ -138,6 +139,7 @@ fn answers_may_be_large_and_many_and_a_lost_node_is_named() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_called_goal_writes_only_for_the_answers_that_are_used() {
     let seats = ":- use_module(library(synod)).
 :- replicated(taken/2).
@@ -165,16 +167,17 @@ book(Who, Free, Seat) :- between(1, 40, Seat), ( Seat > Free -> assertz(taken(Wh
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn constraints_come_back_to_a_caller_without_their_libraries() {
     let world = World::new();
     let node = world.up(&[]);
     let server = ":- use_module(library(clpz)).\n\
                   d(X) :- dif(X, 1).\nw(X) :- when(nonvar(X), X > 1).\nz(X) :- X #> 1.\n";
-    node.run_agent(&world.program("server.pl", server), "server", json!({}));
+    // Both load clpz within the call, which takes long on a busy machine.
+    node.run_agent(&world.program("server.pl", server), "server", json!({"max_time_ms": 60_000}));
     let caller = ":- use_module(library(synod)).\n:- replicated(got/2).\nin(own, own).\n\
-                  first(P, X) :- G =.. [P, X], server::G, member(X, [1, 2]), !.\n\
+                  first(P, X) :- G =.. [P, X], remote(server, G, [timeout(60)]), member(X, [1, 2]), !.\n\
                   on(event(_, _, ask(P))) :- first(P, X), in(own, _), assertz(got(P, X)).\n";
-    // The caller loads clpz within its goal, which takes long on a busy machine.
     node.run_agent(&world.program("caller.pl", caller), "caller", json!({"max_time_ms": 60_000}));
     for name in ["d", "w", "z"] {
         let goal = format!("first({name}, X), in(own, own)");

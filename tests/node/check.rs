@@ -114,6 +114,7 @@ fn tests_are_checked_with_their_program() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_examples_have_no_problems() {
     let world = World::on_loopback();
     let mut open = vec![std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("examples")];

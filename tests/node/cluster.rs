@@ -139,6 +139,7 @@ fn live_answers_of_a_node_that_is_cut_off_are_said_to_be_stale_until_it_is_back(
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_node_that_is_cut_off_says_so_and_is_right_again_afterwards() {
     let group = Group::of_three_with("notes", NOTED);
     let [one, others @ ..] = &group.places[..] else { unreachable!() };

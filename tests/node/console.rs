@@ -33,6 +33,7 @@ fn pages_speak_libp2p_through_the_gateway() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn an_application_on_a_cluster_is_one_service() {
     let test = "console::an_application_on_a_cluster_is_one_service";
     let programs = ["nginx", "openssl", "python3", "swipl"];

@@ -128,6 +128,7 @@ fn reserved(place: &Place) -> usize {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn neither_a_slow_holder_nor_a_dead_one_keeps_others_from_writing() {
     for is_killed in [false, true] {
         let mut group = Group::of_three();

@@ -25,6 +25,7 @@ fn why_closed(place: &Place) -> Option<String> {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_copy_takes_no_seat_until_somebody_says_which_node_it_is() {
     let mut group = Group::of_three_with("a", &format!(":- use_module(library(synod)).\n{KEEP}"));
     keep(&group.places[0], 1);

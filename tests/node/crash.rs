@@ -124,6 +124,7 @@ impl Client {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_node_killed_many_times_keeps_what_it_acknowledged() {
     let world = World::new();
     let program = world.program("seen.pl", SEEN);

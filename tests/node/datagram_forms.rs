@@ -74,6 +74,7 @@ fn in_every_set_up(engine: &str) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn one_handler_hears_each_datagram_once_in_every_set_up() {
     let test = "datagram_forms::one_handler_hears_each_datagram_once_in_every_set_up";
     in_namespace(test, "ip route add 224.0.0.0/4 dev lo", || {

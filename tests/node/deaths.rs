@@ -44,6 +44,7 @@ fn ticks(node: &Node) -> u64 {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn an_event_that_kills_three_engines_is_a_letter_and_nobody_else_notices() {
     let world = World::new();
     let node = world.up_with("counter", COUNTER);
@@ -298,6 +299,7 @@ on(event(_, _, e(K))) :-
 /// Each killer kills a running engine at a random moment, and waits until the agent has handled something, since three
 /// deaths on one event would make it a dead letter. Sometimes it also kills an engine that is loading.
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn engines_killed_at_any_moment_lose_nothing_and_double_nothing() {
     let kills = crate::support::setting(DEATHS_VARIABLE, DEATHS);
     let world = World::new();

@@ -10,6 +10,7 @@ const TILL: &str = "
 on(event(_, _, sale(N))) :- rate(R), fee(F), assertz(sold(N, R, F)).";
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn an_event_that_needs_a_removed_predicate_is_kept() {
     for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi("dependents")) {
         let world = World::new();

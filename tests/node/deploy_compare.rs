@@ -12,6 +12,7 @@ pay(Who, N) :- Sum is N + 1, assertz(paid(Who, Sum)).
 ";
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_version_that_differs_is_deployed_only_by_agreement() {
     on_engines(|world, _node, shop| {
         let deploy = |text: &str, flags: &[&str]| {

@@ -38,6 +38,7 @@ fn said(world: &World, args: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn declared_schedules_follow_the_program() {
     on_engines(|world, node, shop| {
         let at_start = |jobs: &str| {
@@ -125,6 +126,7 @@ on(event(_, schedule, due(N))) :- assertz(done(N)).
 ";
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn pending_work_without_a_clause_is_named_and_becomes_letters() {
     on_engines(|world, node, shop| {
         let start = |keys: &[&str]| {
@@ -204,6 +206,7 @@ fn files_below(folder: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_dry_run_shows_the_plan_and_changes_nothing() {
     on_engines(|world, node, shop| {
         let handler = "on(event(_, _, pay(N))) :- assertz(paid(N)).";

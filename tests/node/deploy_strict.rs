@@ -55,11 +55,13 @@ fn mistakes_are_stopped(engine: &str) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn typical_mistakes_are_stopped_with_their_line() {
     mistakes_are_stopped("scryer");
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn typical_mistakes_are_stopped_with_their_line_on_swi() {
     if has_swi("typical_mistakes_are_stopped_with_their_line_on_swi") {
         mistakes_are_stopped("swi");
@@ -67,6 +69,7 @@ fn typical_mistakes_are_stopped_with_their_line_on_swi() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_rebuild_is_as_strict_as_a_deployment() {
     let world = World::on_loopback();
     let _node = world.up(&[]);

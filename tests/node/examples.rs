@@ -279,6 +279,7 @@ fn the_tests_of_all_examples_pass() {
 
 /// The bench fails unless stock, money and the replay are exact. `tests/long/orders` has 10,000 orders.
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn orders_are_exact_when_the_leader_and_the_agents_node_are_killed() {
     let bench = "bench orders --json --orders 300 --nodes 3 --kill --deadline 1s";
     let figures = json_lines(&World::new().run_ok(bench.split(' ')));
@@ -290,6 +291,7 @@ fn orders_are_exact_when_the_leader_and_the_agents_node_are_killed() {
 
 /// The bench fails unless each datagram that was answered is stored, and none twice.
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_bench_of_the_chain_gets_answers_in_each_variant() {
     let bench = "bench chain --json --time 20ms --in-flight 20";
     let figures = json_lines(&World::new().run_ok(bench.split(' ')));
@@ -306,6 +308,7 @@ fn the_tracker_gives_a_page() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_tests_of_the_examples_hold_on_a_node() {
     if !has_swi("the_tests_of_the_examples_hold_on_a_node") {
         return;

@@ -70,6 +70,7 @@ fn on_both_engines(test: &str, check: fn(&str)) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_failed_test_names_its_line_and_its_values() {
     on_both_engines("findings::a_failed_test_names_its_line_and_its_values", |engine| {
         let world = World::new();
@@ -92,6 +93,7 @@ fn a_failed_test_names_its_line_and_its_values() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_node_names_the_lines_of_goals_and_steps() {
     on_both_engines("findings::a_node_names_the_lines_of_goals_and_steps", |engine| {
         let world = World::on_loopback();

@@ -164,6 +164,7 @@ fn another_program_under_a_held_name_is_refused_and_the_same_one_stands_by() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_standby_takes_over_with_a_new_program_and_not_with_one_that_was_replaced() {
     let fee = |version: &str| {
         format!(

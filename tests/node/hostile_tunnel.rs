@@ -348,6 +348,7 @@ fn who_opens_streams_without_end_has_a_bounded_number() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn one_that_takes_all_stand_ins_takes_its_own_share() {
     let test = "hostile_tunnel::one_that_takes_all_stand_ins_takes_its_own_share";
     let Some((hosts, member, private)) = two_hosts(test) else { return };

@@ -29,6 +29,7 @@ fn take_ids(node: &Node) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn no_id_comes_twice_from_any_node_partition_or_fork_or_after_a_crash() {
     let mut group = Group::of_three_with("a", PROGRAM);
     group.running().for_each(|place| take_ids(place.node()));

@@ -90,6 +90,7 @@ fn a_dry_run_refuses_what_the_import_would() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn watches_live_goals_and_rebuilds_follow_small_and_large_steps() {
     let world = World::new();
     let node = world.up_with("shop", SHOP);

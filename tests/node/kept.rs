@@ -57,6 +57,7 @@ fn many_agents_start_with_their_node_and_it_is_ready_when_they_run() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn deployed_agents_answer_from_the_first_request_after_a_restart() {
     let world = World::new();
     let node = world.up(&[]);

@@ -86,6 +86,7 @@ fn a_letter_is_handled_again_exactly_once() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_node_that_is_killed_meanwhile_handles_each_letter_once() {
     let world = World::new();
     let mut node = with_letters(&world, 4);

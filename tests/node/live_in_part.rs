@@ -77,6 +77,7 @@ fn random_write(random: &mut Rng) -> String {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn answers_are_those_of_a_query_through_writes_deployments_imports_and_erasure() {
     let (world, mut random) = (World::new(), Rng::new(setting("SEED", 1)));
     let node = world.up(&[]);

@@ -129,6 +129,7 @@ fn what_is_said_of_orphans_shows_the_migration() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_wrong_rule_changes_nothing_and_the_old_program_goes_on() {
     on_both_engines(|engine| {
         let world = World::new();
@@ -234,6 +235,7 @@ fn readers_go_on_and_writers_wait_for_the_new_program() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_migration_outlasts_the_death_of_its_node_and_keeps_old_standbys_out() {
     let mut group = Group::of_three_with("a", BEFORE);
     transact(&group.places[0].world, FILL);

@@ -55,6 +55,7 @@ fn a_goal_at_a_standby_waits_for_the_node_that_runs_the_agent() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_goal_that_is_passed_on_waits_and_tells_likewise() {
     let group = Group::of_three_with("other", ":- use_module(library(synod)).");
     let (home, away) = (&group.places[0], &group.places[1]);

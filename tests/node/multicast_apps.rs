@@ -268,6 +268,7 @@ lead(N) :-
 ";
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_quorum_of_swi_prologs_is_joined_late_and_come_back_to() {
     let test = "multicast_apps::a_quorum_of_swi_prologs_is_joined_late_and_come_back_to";
     if !installed("swipl") {

@@ -215,6 +215,7 @@ fn agents_on_three_hosts_hear_what_all_send_in_one_order() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn nothing_is_ordered_twice_when_a_leader_is_killed_and_starts_again() {
     let test = "ordered::nothing_is_ordered_twice_when_a_leader_is_killed_and_starts_again";
     let Some(mut hosts) = Hosts::three(test, Sites::new) else { return };
@@ -277,6 +278,7 @@ fn nothing_is_ordered_twice_when_a_leader_is_killed_and_starts_again() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn nothing_is_missing_when_the_connection_to_the_leader_is_replaced() {
     let test = "ordered::nothing_is_missing_when_the_connection_to_the_leader_is_replaced";
     let Some(hosts) = Hosts::three(test, Sites::new) else { return };
@@ -311,6 +313,7 @@ fn nothing_is_missing_when_the_connection_to_the_leader_is_replaced() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn without_a_quorum_it_is_said_and_counted_and_goes_on_with_one() {
     let test = "ordered::without_a_quorum_it_is_said_and_counted_and_goes_on_with_one";
     let Some(mut hosts) = Hosts::three(test, Sites::new) else { return };
@@ -351,6 +354,7 @@ fn without_a_quorum_it_is_said_and_counted_and_goes_on_with_one() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn what_all_of_one_segment_hear_is_ordered_once() {
     let test = "ordered::what_all_of_one_segment_hear_is_ordered_once";
     let Some(hosts) = Hosts::three(test, Sites::lan) else { return };
@@ -371,6 +375,7 @@ fn what_all_of_one_segment_hear_is_ordered_once() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn what_stock_swi_prolog_broadcasts_is_a_term_on_all_nodes() {
     let test = "ordered::what_stock_swi_prolog_broadcasts_is_a_term_on_all_nodes";
     if !installed("swipl") {

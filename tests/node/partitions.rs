@@ -130,6 +130,7 @@ fn other_partitions_take_over_what_waits_and_nothing_that_is_handled() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn partitions_spread_over_the_nodes_and_outlast_the_loss_of_one() {
     let mut group = Group::of_three_with("a", &program(6, 12));
     let spread = |group: &Group, each| {

@@ -75,6 +75,7 @@ fn check_pauses(group: &Group) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_pause_of_either_of_two_voters_stops_no_agent() {
     check_pauses(&pair(true));
 }

@@ -70,6 +70,7 @@ fn a_script_formats_as_in_swi_prolog_if_it_asks_for_that() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn programs_that_cannot_be_loaded_say_why() {
     for (text, why) in [
         (":- use_module(library(synod)).\n:- use_module(library(no_such)).\n", "no_such"),
@@ -102,6 +103,7 @@ fn programs_that_cannot_be_loaded_say_why() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_program_that_loops_while_it_is_loaded_is_given_up() {
     let world = World::new();
     let text = ":- use_module(library(synod)).\n:- initialization(l).\nl :- l.\n";

@@ -399,6 +399,7 @@ fn a_rebuild_keeps_its_facts_when_its_agent_goes_to_another_node() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_rebuild_does_not_go_on_with_the_facts_of_another_node() {
     let mut group = Group::of_three_with("bank", &bank(1));
     let first = group.holder("bank");

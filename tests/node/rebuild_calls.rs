@@ -229,6 +229,7 @@ fn a_program_that_has_lost_a_handler_is_not_swapped_in_unseen() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn what_a_rebuild_cannot_do_again_is_not_swapped_in_unseen() {
     let head = ":- use_module(library(synod)).\n:- replicated([done/1, got/1]).\n\
                 on(event(_, _, gift(K))) :- assertz(done(K)).\n";

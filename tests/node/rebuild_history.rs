@@ -95,6 +95,7 @@ fn calls_timers_watches_and_imports_are_repeated_through_a_restart_and_back() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn they_are_repeated_on_swi() {
     if has_swi("rebuild_history::they_are_repeated_on_swi") {
         an_unchanged_program_comes_to_the_same_facts("swi");

@@ -94,11 +94,13 @@ fn pending_work_follows_the_facts(engine: &str) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn schedules_follow_a_swap_and_activities_are_named() {
     pending_work_follows_the_facts("scryer");
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn schedules_follow_a_swap_on_swi() {
     if has_swi("rebuild_running::schedules_follow_a_swap_on_swi") {
         pending_work_follows_the_facts("swi");
@@ -123,6 +125,7 @@ is_exact(Count) :-
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn partitions_on_several_members_are_swapped_under_load_and_taken_back_after_a_failover() {
     let mut group = Group::of_three();
     let world = &group.places[1].world;

@@ -95,6 +95,7 @@ pub(crate) fn reasons(place: &Place) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_voter_whose_log_is_damaged_or_gone_joins_anew_and_votes_again() {
     let mut group = Group::of_three_with("a", "on(event(_, _, event(_))).\n");
     wait_noted(&group);
@@ -175,6 +176,7 @@ fn a_founder_whose_log_goes_back_to_when_it_was_alone_joins_anew() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_damaged_voter_that_reaches_nobody_serves_what_else_it_has_and_joins_anew_once_it_can() {
     let group = Group::of_three_with("a", "on(event(_, _, event(_))).\n");
     let mut group = with_events(group, 1, 20);

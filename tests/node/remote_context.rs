@@ -89,11 +89,13 @@ fn on_one_node(engine: &str) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn calls_on_one_node_keep_their_context() {
     on_one_node("scryer");
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn calls_on_one_node_keep_their_context_on_swi() {
     if has_swi("remote_context::calls_on_one_node_keep_their_context_on_swi") {
         on_one_node("swi");
@@ -101,6 +103,7 @@ fn calls_on_one_node_keep_their_context_on_swi() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn calls_through_three_nodes_keep_their_context() {
     let group = apart("scryer");
     let (door, seats) = (&group.places[0], &group.places[2]);
@@ -125,6 +128,7 @@ fn solved(place: &Place, agent: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_live_goal_follows_its_callees_without_polling() {
     let group = apart("scryer");
     let [door, usher, seats] = &group.places[..] else { unreachable!() };

@@ -33,6 +33,7 @@ fn bank_node(world: &World) -> (Node, u64) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_program_that_does_the_same_differs_in_nothing_and_another_where_it_does() {
     let world = World::new();
     let (node, last) = bank_node(&world);

@@ -119,6 +119,7 @@ impl Pods {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn one_space_outlasts_a_partition_a_wiped_founder_and_new_addresses() {
     let Some(mut pods) = Pods::new("replicas::one_space") else { return };
     pods.sites.cable(1, false);
@@ -158,6 +159,7 @@ fn one_space_outlasts_a_partition_a_wiped_founder_and_new_addresses() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_wiped_majority_founds_nothing_and_strangers_replace_nobody() {
     let Some(mut pods) = Pods::new("replicas::a_wiped_majority") else { return };
     (0..3).for_each(|n| pods.start(n, &[]));

@@ -36,6 +36,7 @@ fn retain(node: &Node, name: &str, what: &str) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_new_member_that_takes_over_an_idle_agent_has_missed_nothing() {
     let mut group = Group::of_three_with("last", LAST);
     group.places.iter().for_each(|place| retain(place.node(), SPACE, "1MiB"));
@@ -63,6 +64,7 @@ fn a_new_member_that_takes_over_an_idle_agent_has_missed_nothing() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_member_that_needs_what_was_let_go_catches_up_by_a_snapshot() {
     let mut group = Group::of_three_with("last", LAST);
     for place in &group.places {
@@ -161,6 +163,7 @@ fn the_log_is_kept_for_an_agent_that_is_behind_also_through_a_restart() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_space_of_several_nodes_keeps_to_it_while_much_is_written() {
     const EVENTS: usize = 160;
     let mut group = Group::of_three();
@@ -348,6 +351,7 @@ fn a_space_that_keeps_everything_is_never_cut() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn totals_from_a_cut_log_do_not_replace_whole_ones_unasked() {
     let world = World::new();
     let program = ":- use_module(library(synod)).\n:- replicated(count/1).\n\

@@ -30,6 +30,7 @@ const BEHIND: &str = "192.168.5";
 const ROUND: u64 = 20;
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn all_capabilities_work_together_and_every_count_agrees() {
     if !has_tun(TEST) || !has_browser(TEST, &["playwright-core"]) {
         return;

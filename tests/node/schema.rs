@@ -70,6 +70,7 @@ fn a_declaration_binds_every_writer() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn writers_on_several_nodes_cannot_take_the_same_value() {
     let typed =
         ":- replicated(seat(guest:integer, row:integer, place:integer) + unique([row, place])).";
@@ -90,6 +91,7 @@ fn writers_on_several_nodes_cannot_take_the_same_value() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn an_optional_column_comes_and_goes_through_rollback_rebuild_and_forget() {
     for engine in engines("an_optional_column_comes_and_goes") {
         let world = World::new();
@@ -142,6 +144,7 @@ fn an_optional_column_comes_and_goes_through_rollback_rebuild_and_forget() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_fields_of_a_record_keep_their_values_through_restart_rollback_and_rebuild() {
     for engine in engines("the_fields_of_a_record_keep_their_values") {
         let world = World::new();
@@ -230,6 +233,7 @@ fn a_program_from_before_a_new_column_is_refused() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn types_tell_strings_from_lists_between_the_engines() {
     if !has_swi("types_tell_strings_from_lists_between_the_engines") {
         return;

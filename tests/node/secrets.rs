@@ -69,7 +69,12 @@ fn found_at(world: &World) -> BTreeSet<String> {
     String::from_utf8(grep.output().unwrap().stdout).unwrap().lines().map(str::to_owned).collect()
 }
 
-fn only_the_asserted_secret_is_stored(engine: &str) {
+/// Each form with one user, and each user with one form.
+fn some_ways() -> Vec<(&'static str, &'static str)> {
+    FORMS.into_iter().zip(USERS).collect()
+}
+
+fn only_the_asserted_secret_is_stored(engine: &str, ways: &[(&str, &str)]) {
     let (group, provider) = (Group::of_three(), Provider::new(|_| "200 OK"));
     let mut app = r#"
         :- replicated(done/1).
@@ -80,7 +85,7 @@ fn only_the_asserted_secret_is_stored(engine: &str) {
         "#
     .to_owned();
     let mut calls = Vec::new();
-    for (way, (form, user)) in FORMS.iter().flat_map(|it| USERS.map(|by| (it, by))).enumerate() {
+    for (way, (form, user)) in ways.iter().enumerate() {
         for (n, it) in USES.iter().enumerate() {
             let call = 100 * (way + 1) + n;
             app +=
@@ -126,7 +131,8 @@ fn only_the_asserted_secret_is_stored(engine: &str) {
         };
         assert_eq!(found, *end, "{case:?}: {said}");
     }
-    assert!(provider.calls("/?key=Bearerush").len() >= USERS.len());
+    let derived = ways.iter().filter(|(form, _)| *form == FORMS[2]).count();
+    assert!(provider.calls("/?key=Bearerush").len() >= derived);
     // The handler of a result gets the secret, and the other system has got it.
     node.wait_query("app", "done(109-12), done(108-0)");
     for event in ["relay", "kept(near)", "kept(far)", "kept(far)"] {
@@ -139,13 +145,23 @@ fn only_the_asserted_secret_is_stored(engine: &str) {
 
 #[test]
 fn only_the_asserted_secret_is_stored_on_scryer() {
-    only_the_asserted_secret_is_stored("scryer");
+    only_the_asserted_secret_is_stored("scryer", &some_ways());
 }
 
 #[test]
 fn only_the_asserted_secret_is_stored_on_swi() {
     if has_swi("secrets") {
-        only_the_asserted_secret_is_stored("swi");
+        only_the_asserted_secret_is_stored("swi", &some_ways());
+    }
+}
+
+#[test]
+#[ignore = "slow; tests/long/slow runs it"]
+fn only_the_asserted_secret_is_stored_in_each_form_by_each_user() {
+    let ways: Vec<_> = FORMS.into_iter().flat_map(|it| USERS.map(|by| (it, by))).collect();
+    only_the_asserted_secret_is_stored("scryer", &ways);
+    if has_swi("secrets") {
+        only_the_asserted_secret_is_stored("swi", &ways);
     }
 }
 

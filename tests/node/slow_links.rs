@@ -140,6 +140,7 @@ fn the_leader_outlasts_a_flood_of_a_tunnel_by_udp() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_leader_outlasts_a_flood_of_a_private_network_by_udp() {
     let Some(hosts) = voters(Path::Tcp) else { return };
     hosts.sites.filter(ROUTER, "flush ruleset");
@@ -153,6 +154,7 @@ macro_rules! on_paths {
     ($($module:ident: $path:ident),*) => {
         $(mod $module {
             #[test]
+            #[ignore = "slow; tests/long/slow runs it"]
             fn the_leader_outlasts_all_bulk_at_once() {
                 super::all_kinds_at_once(super::Path::$path);
             }

@@ -38,6 +38,7 @@ fn named(world: &World, args: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_switch_of_engine_waits_until_the_program_says_how_to_read_what_is_stored() {
     if !has_swi("switches::a_switch_of_engine") {
         return;
@@ -100,6 +101,7 @@ fn a_switch_of_engine_waits_until_the_program_says_how_to_read_what_is_stored() 
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn deployments_rollbacks_migrations_and_rebuilds_read_as_the_program_says() {
     if !has_swi("switches::deployments") {
         return;
@@ -144,6 +146,7 @@ fn deployments_rollbacks_migrations_and_rebuilds_read_as_the_program_says() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_module_has_to_load_on_the_engines_that_use_it() {
     if !has_swi("switches::a_module") {
         return;

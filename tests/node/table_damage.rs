@@ -67,6 +67,7 @@ fn check_by_query(node: &Node, doc: usize) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn damage_is_found_and_rebuilt_and_reaches_no_answer_or_transaction() {
     let engines = ["scryer", "swi"].into_iter();
     for engine in engines.filter(|it| *it == "scryer" || has_swi("table_damage")) {

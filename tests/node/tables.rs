@@ -100,6 +100,7 @@ fn ranges_give_numbers_by_value_and_name_what_is_wrong() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn engines_share_tables_and_calls_keep_their_facts_while_these_are_rewritten() {
     on_both("tables::engines", |world, node| {
         fill(world, 0..4);
@@ -123,6 +124,7 @@ fn engines_share_tables_and_calls_keep_their_facts_while_these_are_rewritten() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn tables_are_reused_at_a_start_rebuilt_if_damaged_and_never_hold_a_secret() {
     let world = World::new();
     let mut node = world.up(&[]);

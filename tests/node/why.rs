@@ -99,6 +99,7 @@ fn each_fact_has_the_writer_of_its_own_copy() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn what_retention_has_removed_is_not_made_up() {
     let world = World::on_loopback();
     let node = world.up_with("till", TILL);

@@ -74,6 +74,7 @@ fn sealed_workflows_are_shown_at_their_lines_and_their_waits_stay_theirs() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_command_succeeds_only_if_it_has_had_its_purpose() {
     on_engines(|world, node, shop| {
         world.run_ok(["deploy", &shop(PROGRAM)]);
@@ -135,6 +136,7 @@ fn a_command_succeeds_only_if_it_has_had_its_purpose() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_deployment_names_the_workflows_that_it_would_break() {
     on_engines(|world, _node, shop| {
         let deploy = |text: &str, flags: &str, code, texts: &[&str]| {
@@ -163,6 +165,7 @@ fn a_deployment_names_the_workflows_that_it_would_break() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn lines_and_file_names_are_no_differences() {
     on_engines(|world, _node, shop| {
         let file = shop(PROGRAM);

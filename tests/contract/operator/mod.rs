@@ -45,6 +45,7 @@ const USUAL_SEED: u64 = 184;
 const WITH_OWN_MOUNTS: &str = r#"ip route add 224.0.0.0/4 dev lo; exec unshare --mount "$0" "$@""#;
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn routine_operations_lose_nothing() {
     if setting("OPERATOR_ENGINE", String::new()) == "swi" && !support::has_swi(TEST) {
         return;

@@ -19,6 +19,7 @@ pub(super) fn direct_peers(places: &Places, host: &str) -> usize {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_box_with_a_new_address_finds_a_direct_path_that_outlasts_the_introducer() {
     let test =
         "lans::paths::a_box_with_a_new_address_finds_a_direct_path_that_outlasts_the_introducer";

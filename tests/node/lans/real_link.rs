@@ -83,6 +83,7 @@ impl Programs {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_stream_paxos_and_an_agent_run_through_restarts_and_the_introducers_death() {
     let test = "lans::real_link::a_stream_paxos_and_an_agent_run_through_restarts_and_the_introducers_death";
     let Some(mut places) = Places::new(test, &["a2", "a10", "b2", "b10"], &["swipl"]) else {

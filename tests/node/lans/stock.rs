@@ -126,6 +126,7 @@ on(udp(_, Scope, _, paxos(changed(chosen, _, Value, _)))) :- assertz(learned(Sco
 ";
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn swi_prologs_agree_by_multicast_and_by_broadcast_and_an_agent_records_it() {
     let test =
         "lans::stock::swi_prologs_agree_by_multicast_and_by_broadcast_and_an_agent_records_it";

@@ -23,6 +23,7 @@ const WRITER: &str = r#"--claim=roles:=["writer"]"#;
 const LOGGED: &str = "(in add/1 for user('Ann@example.com') by an administrator)";
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn what_an_administrator_does_as_a_user_is_logged_repeated_and_forgotten() {
     for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi("acting")) {
         let door = open(World::on_loopback(), &[]);

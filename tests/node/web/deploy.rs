@@ -29,6 +29,7 @@ fn has_edition(door: &Door, n: u64) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn handlers_and_goals_of_all_members_switch_at_one_index() {
     with_replicas(
         "web::deploy::handlers_and_goals_of_all_members_switch_at_one_index",
@@ -83,6 +84,7 @@ fn handlers_and_goals_of_all_members_switch_at_one_index() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_deployment_outlasts_bad_versions_its_holder_and_a_wiped_volume() {
     with_replicas(
         "web::deploy::a_deployment_outlasts_bad_versions_its_holder_and_a_wiped_volume",
@@ -134,6 +136,7 @@ fn a_deployment_outlasts_bad_versions_its_holder_and_a_wiped_volume() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_node_that_accepts_nothing_runs_nothing_of_others() {
     with_replicas(
         "web::deploy::a_node_that_accepts_nothing_runs_nothing_of_others",
@@ -158,6 +161,7 @@ fn a_node_that_accepts_nothing_runs_nothing_of_others() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_stopped_standby_returns_with_the_next_deployment_of_any_version() {
     with_replicas(
         "web::deploy::a_stopped_standby_returns_with_the_next_deployment_of_any_version",
@@ -173,6 +177,7 @@ fn a_stopped_standby_returns_with_the_next_deployment_of_any_version() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_node_by_itself_starts_what_was_deployed_to_it() {
     let Door { world, node, at } = Door::open();
     for text in ["edition(1).", "edition(2)."] {

@@ -67,6 +67,7 @@ fn open_with(flags: &[&str], source: impl FnOnce(&World) -> String) -> Door {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_user_is_verified_and_reaches_only_what_is_open_to_users() {
     let door = open(|world| {
         sh(

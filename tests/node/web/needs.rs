@@ -201,6 +201,7 @@ fn a_new_volume_gets_its_placed_agent_back_unless_that_was_stopped() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_replica_outlives_the_troubles_of_its_agent() {
     in_namespace("web::needs::a_replica_outlives_the_troubles_of_its_agent", "true", || {
         let worlds = [(); 3].map(|()| World::new());

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 const STARTER: &str = include_str!("../../../runtime/commands/verbs/src/new_web/app.pl");
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn one_rebuild_repairs_what_a_bug_in_add_has_written() {
     for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi("repair")) {
         let world = World::on_loopback();

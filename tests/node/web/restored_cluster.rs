@@ -79,6 +79,7 @@ fn a_restored_replica_serves_only_with_a_majority_or_after_a_recovery() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_cluster_is_restored_on_one_replica_and_not_on_all() {
     let test = "web::restored_cluster::a_cluster_is_restored_on_one_replica_and_not_on_all";
     with_replicas(test, &[], |doors| {

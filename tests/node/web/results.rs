@@ -156,6 +156,7 @@ fn a_wait_is_documented_and_ends_with_its_token_or_its_node() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_wait_at_any_member_outlasts_a_deployment_and_a_failover() {
     let test = "web::results::a_wait_at_any_member_outlasts_a_deployment_and_a_failover";
     with_replicas(test, &["--accept", "none"], |[a, b, bare]| {

@@ -72,6 +72,7 @@ fn every_value_comes_back_as_it_was_sent() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn what_is_refused_names_its_field_and_writes_nothing() {
     on_both_engines("rpc::refused", |door, token| {
         for (route, body, status, text) in [

@@ -21,6 +21,7 @@ fn wait_voters(door: &Door, names: [&str; 3]) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_removed_replica_returns_with_its_volume_and_gets_its_vote_back() {
     let test = "web::scaling::a_removed_replica_returns_with_its_volume_and_gets_its_vote_back";
     with_replicas(test, &[], |[first, second, third]| {
@@ -66,6 +67,7 @@ fn removed_learners_that_return_together_all_join_again() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_removed_replica_that_returns_while_its_agents_load_has_them_all() {
     let test = "web::scaling::a_removed_replica_that_returns_while_its_agents_load_has_them_all";
     with_replicas(test, &[], |[first, _second, _third]| {

@@ -80,6 +80,7 @@ fn the_slow_goals_of_one_user_hold_up_no_other() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_burst_of_subscriptions_is_served() {
     let (door, [ada, _]) = open();
     door.node.run_agent(&door.world.program("app.pl", PROGRAM), "app", json!({}));

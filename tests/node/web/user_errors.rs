@@ -36,6 +36,7 @@ fn id_in(said: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_user_gets_an_id_and_the_log_gets_the_error_with_its_place() {
     let world = World::on_loopback();
     let secret = format!("--jwt-secret={}", world.program("key", &"k".repeat(40)));

@@ -212,6 +212,7 @@ fn a_delivery_that_two_agents_would_take_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_delivery_happens_once_on_all_members_through_deploy_and_restart() {
     let test = "web::webhooks::a_delivery_happens_once_on_all_members_through_deploy_and_restart";
     in_namespace(test, "true", || {

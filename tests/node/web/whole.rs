@@ -83,6 +83,7 @@ fn the_command_line_goes_on_when_its_first_nodes_hang_or_are_gone() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn any_member_tells_where_agents_run_and_what_is_wrong() {
     with_replicas(
         "web::whole::any_member_tells_where_agents_run_and_what_is_wrong",

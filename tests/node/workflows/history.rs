@@ -19,6 +19,7 @@ const PROGRAM: &str = ":- agent(record(all)).
     on(workflow(Key, Result)) :- workflow_signals(Key, Left), assertz(done(Key, Result-Left)).";
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn conditions_children_and_withdrawn_work_are_repeated_without_a_difference() {
     for engine in engines() {
         let world = World::new();

@@ -54,6 +54,7 @@ fn posting(provider: &Provider, program: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn waits_work_in_all_control_constructs() {
     let with_module = include_str!("control.pl");
     let rules = HELPERS.split_once("META").unwrap().1;
@@ -90,6 +91,7 @@ fn waits_work_in_all_control_constructs() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn sagas_have_exact_counts_after_a_crash_and_leave_nothing() {
     let program = "
         :- agent(partitions(2)).
@@ -140,6 +142,7 @@ fn a_loop_needs_constant_space_and_stays_in_the_evaluator() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_waiting_workflow_finishes_its_clause_and_a_resumed_one_takes_the_fix() {
     let program = |edition: &str, sum: &str, undo: &str, end: &str| {
         format!(
@@ -181,6 +184,7 @@ fn a_waiting_workflow_finishes_its_clause_and_a_resumed_one_takes_the_fix() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_workflow_is_encrypted_for_the_subject_of_its_key_and_forgotten_with_it() {
     let program = ":- agent(events([onboarding/1+subject(1)])).
         :- workflow(onboard/1).
@@ -323,6 +327,7 @@ fn a_rebuild_gives_no_result_to_other_work() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_rebuild_names_the_past_waits_that_get_another_deadline() {
     let program = |short: &str, long: &str| {
         format!(
@@ -363,6 +368,7 @@ fn a_rebuild_names_the_past_waits_that_get_another_deadline() {
 
 /// Idempotency keys follow from these, and a restored workflow may get its signals in another order.
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_keys_of_activities_do_not_depend_on_when_signals_come() {
     let program = ":- workflow([plain/0, saga/0]).
         plain :- await_signal(go, []), work(plain).

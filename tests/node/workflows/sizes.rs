@@ -40,6 +40,7 @@ fn counter() -> String {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn three_http_steps_write_at_most_2200_bytes() {
     let (world, place) = (World::new(), counter());
     let node = world.up(&["--allow-http", &place]);
@@ -55,6 +56,7 @@ fn three_http_steps_write_at_most_2200_bytes() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_log_of_a_loop_or_a_recursion_grows_linearly() {
     // The rows differ, so that compression cannot hide a list that is written again.
     let program = ":- workflow([mapped/1, each/1, nested/1]).

@@ -30,6 +30,7 @@ fn a_timeout_counts_from_its_commit_though_the_agent_was_stopped() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_condition_is_watched_again_after_a_crash() {
     let program = ":- workflow(w/2).
         w(Least, N) :- assertz(done(waits, Least)), await_until(stocked(Least, N), [timeout(600)]).
@@ -53,6 +54,7 @@ fn a_condition_is_watched_again_after_a_crash() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn the_search_for_choices_changes_no_local_clause() {
     let program = ":- dynamic(job/1).
         :- workflow([direct/1, called/1]).

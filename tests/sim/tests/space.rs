@@ -187,6 +187,7 @@ fn who_forgets_votes_no_more_and_nothing_acknowledged_is_lost() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn who_is_wrong_in_a_storm_serves_nobody_until_it_is_right() {
     let counts = run_seeds(14, |seed| World::with(seed, Scenario::Corruption));
     assert_enough(&counts, LEAST_CORRUPTION);
@@ -236,8 +237,9 @@ fn the_same_seed_gives_the_same_trace() {
 }
 
 /// Compares what 200 observers cost the leader with what three cost. `cargo test --release -p synod-sim --test sim --
-/// a_leaders_work --nocapture` prints the figures.
+/// a_leaders_work --ignored --nocapture` prints the figures.
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_leaders_work_does_not_grow_with_those_who_follow() {
     let [few, many] = [3, 200].map(|observers| {
         let mut world = World::new(7);
