@@ -478,6 +478,23 @@ fn a_violation_makes_a_letter_unless_its_sender_is_told_and_so_does_an_error_at_
 }
 
 #[test]
+fn a_violation_makes_a_letter_if_its_sender_waits_for_another_agent() {
+    let world = World::new();
+    let text = ":- use_module(library(synod)).\n:- replicated(seen/1).
+        :- invariant(negative, (seen(X), X < 0)).
+        on(event(_, _, n(X))) :- assertz(seen(X)).";
+    let node = world.up_with("a", text);
+    let other = ":- use_module(library(synod)).\non(event(_, _, n(_))).";
+    node.run_agent(&world.program("b.pl", other), "b", json!({}));
+    let told = world.run(["broadcast", "--wait", "--json", "--agent", "a", "n(-1)"]);
+    assert!(told.code == 1 && told.stdout.contains("refused"), "{told:?}");
+    world.run_ok(["broadcast", "--wait", "--agent", "b", "n(-2)"]);
+    node.wait_agent("a", |agent| agent["letters"] == 1);
+    assert!(world.run_ok(["agent", "letters", "a"]).contains("n(-2)"));
+    node.down();
+}
+
+#[test]
 fn an_event_that_waits_while_its_clause_is_dropped_becomes_a_letter() {
     let world = World::new();
     let text = |event: &str| {

@@ -124,7 +124,7 @@ A dead letter is an event that the agent has set aside in order to continue. The
 if its handler:
 
 - throws, except by `refuse/1`;
-- violates an invariant, unless the event was sent with a wait for its result, which is then `refused`;
+- violates an invariant, unless the event's sender waits for this agent's result, which is then `refused`;
 - crashes three engines, or exceeds a limit even when it is the only event in its transaction;
 - calls other agents and keeps conflicting for 5 s;
 - fails after another agent was missing, unreachable or timed out, or after `http_request/3` has thrown an error;

@@ -1,6 +1,6 @@
 //! The notes by which a sender hears what has become of its event. `commands.cddl` lists them.
 //!
-//! A sender that waits says so beside its event. Each agent then writes a report into the transaction that moves its cursor
+//! A sender that waits says so beside its event. Each agent that it waits for then writes a report into the transaction that moves its cursor
 //! over the event, so exactly once. Other events cost the log nothing.
 
 use crate::change::{Change, Effect};
@@ -10,14 +10,26 @@ use synod_term::{Term, shape};
 const AWAITED: &str = "$awaited";
 const REPORT: &str = "$report";
 
-/// Returns the note that follows the only event of a transaction, if its sender waits.
-pub fn awaited() -> Term {
-    Term::structure(AWAITED, [Term::Integer(0)])
+/// Returns the note that follows the only event of a transaction, if its sender waits for one agent or for all.
+pub fn awaited(agent: Option<&str>) -> Term {
+    Term::structure(AWAITED, [agent.map_or(Term::Integer(0), Term::atom)])
 }
 
 /// Whether the sender of a change's event waits.
 pub fn is_awaited(change: &Change) -> bool {
-    matches!(&*change.effects, [_, (_, Effect::Noted { note }), ..] if shape::predicate(note) == Some((AWAITED, 1)))
+    awaited_in(change).is_some()
+}
+
+/// Whether it waits for this agent, or for this instance `NAME@NODE` of one.
+pub fn is_awaited_from(change: &Change, instance: &str) -> bool {
+    let agent = instance.split_once('@').map_or(instance, |(name, _)| name);
+    let is_named = |(name, _): (&str, usize)| name == instance || name == agent;
+    awaited_in(change).is_some_and(|whom| shape::predicate(whom).is_none_or(is_named))
+}
+
+fn awaited_in(change: &Change) -> Option<&[u8]> {
+    let [_, (_, Effect::Noted { note }), ..] = &*change.effects else { return None };
+    shape::argument(note, 1).filter(|_| shape::predicate(note) == Some((AWAITED, 1)))
 }
 
 /// How a handler has ended.

@@ -26,7 +26,7 @@ pub(super) async fn broadcast(
         slot.listen()?;
         node.agents.replies.check(&space, wait).await?;
     }
-    let outcome = sessions::broadcast(&space, term.clone(), once, wait.is_some()).await?;
+    let outcome = sessions::broadcast(&space, term.clone(), once, wait.as_ref()).await?;
     let (Some(wait), Outcome::Committed { index }) = (wait, &outcome) else {
         return Ok(Json(Broadcasted { outcome, reply: None }));
     };

@@ -97,7 +97,7 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
         ("read index", read_index),
         ("query", solve(SolveKind::Query).await),
         ("transact", solve(SolveKind::Transact).await),
-        ("broadcast", code(sessions::broadcast(&own, event(), None, false).await.err())),
+        ("broadcast", code(sessions::broadcast(&own, event(), None, None).await.err())),
         ("propose", code(proposed.err().map(|why| proposal_error(&why)))),
         ("session", code(sessions::open(&own, "test").await.err())),
         ("module", code(modules::publish(spaces, agents, module).await.err())),

@@ -7,9 +7,11 @@ use crate::partitions::Router;
 use crate::selection::{Selection, trigger_of};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use synod_api::REBUILD_SUFFIX;
 use synod_core::apply::{Change, Effect};
 use synod_core::command::split_name;
 use synod_core::kb::Position;
+use synod_core::replies::is_awaited_from;
 use synod_engine_api::frame::Trigger;
 
 /// Reads whose changes are kept while their triggers wait.
@@ -152,6 +154,8 @@ impl Scan {
                         &mut trigger
                     {
                         position.is_traced = self.is_traced;
+                        let agent = self.selection.agent.trim_end_matches(REBUILD_SUFFIX);
+                        position.is_awaited = position.is_awaited && is_awaited_from(change, agent);
                     }
                     let why = why.or_else(|| self.without_key(change, at, effect));
                     warnings.extend(why.filter(|_| warnings.len() < MAX_WARNINGS));

@@ -7,7 +7,7 @@
 use crate::outcome::{applied, committed, stopping_error};
 use crate::spaces::Spaces;
 use bytes::Bytes;
-use synod_api::{Code, ErrorBody, GoalRequest, Once, Outcome, Proof, SessionOpened, error};
+use synod_api::{Code, ErrorBody, GoalRequest, Once, Outcome, Proof, SessionOpened, Wait, error};
 use synod_core::agenda::SENDER;
 use synod_core::apply;
 use synod_core::apply::Refusal;
@@ -59,14 +59,15 @@ pub async fn broadcast(
     space: &Space,
     term: Bytes,
     once: Option<Once>,
-    is_awaited: bool,
+    wait: Option<&Wait>,
 ) -> Result<Outcome, ErrorBody> {
     let mut ops = vec![Op::Emit { event: term }];
     if !space.levels().keeps_spellings() {
         spellings::normalize(&mut ops);
     }
-    if is_awaited {
-        ops.extend(awaited().encode().map(|note| Op::Note { note: note.into() }));
+    if let Some(wait) = wait {
+        let note = awaited(wait.agent.as_deref()).encode();
+        ops.extend(note.map(|note| Op::Note { note: note.into() }));
     }
     ops.extend(synod_space::spans::note(space, synod_space::spans::current()));
     let draft = Draft { version: 0, reads: Vec::new(), ops };
