@@ -118,6 +118,40 @@ fn records_and_letters_of_an_older_form_reach_the_new_handler() {
 }
 
 #[test]
+fn a_datagram_that_waits_while_its_clause_is_dropped_becomes_a_letter() {
+    let test = "datagram_forms::a_datagram_that_waits_while_its_clause_is_dropped_becomes_a_letter";
+    in_namespace(test, "ip route add 224.0.0.0/4 dev lo", || {
+        let world = World::on_loopback();
+        let node = world.up(&[]);
+        world.run_ok(
+            "tunnel add t --group 239.0.0.2 --port 20005 --capture lo --order local".split(' '),
+        );
+        let run = |trigger: &str| {
+            let head = ":- use_module(library(synod)).\n:- replicated(got/1).";
+            let text = format!("{head}\non({trigger}) :- assertz(got(T)).\n");
+            world.run_ok(["run", "--detach", &world.program("a.pl", &text)]);
+        };
+        let sender = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let send = |term: &str| {
+            sender.send_to(format!("%-prolog-\nsend({term})").as_bytes(), TO).unwrap();
+            wait_for(term, || world.run_ok(["log", "show", "--all"]).contains(term));
+        };
+        run("datagram(term(T), _)");
+        world.run_ok(["agent", "stop", "a"]);
+        send("waiting");
+        run("event(_, _, T)");
+        node.wait_agent("a", |agent| agent["letters"] == 1);
+        send("afterwards");
+        node.broadcast("last");
+        node.wait_query("a", "got(last)");
+        world.run_ok(["agent", "stop", "a"]);
+        run("datagram(term(T), _)");
+        world.run_ok(["agent", "letters", "a", "--retry", "--all"]);
+        assert_eq!(world.run_ok(["facts", "got/1"]), "got(last).\ngot(waiting).\n");
+    });
+}
+
+#[test]
 fn a_datagram_of_another_host_has_its_site_by_the_socket_and_by_the_log() {
     let test =
         "datagram_forms::a_datagram_of_another_host_has_its_site_by_the_socket_and_by_the_log";

@@ -132,8 +132,8 @@ if its handler:
 
 `start` and `gap/2` become dead letters if their handler throws, crashes or exceeds a limit.
 
-Events that match no clause head are ignored. The exceptions become dead letters: the error of an activity, and the events and
-results that were pending when a new program removed their clause. A retried dead letter that matches nothing stays queued.
+Events that match no clause head are ignored. The exceptions become dead letters: the error of an activity, and the events, ordered
+datagrams and results that were pending when a new program removed their clause. A retried dead letter that matches nothing stays queued.
 
 With `letters(errors)`, the agent also pauses after 100 consecutive failures, and `synod status --ready` fails.
 `synod run --pause-after N` sets the count for any agent; 0 never pauses. Fix the program and run `synod agent reload NAME`:

@@ -118,17 +118,18 @@ async fn each_waiting(
     each_unhandled(space, agent, end, visit).await
 }
 
-/// Whether the log has an event for one of these heads that an agent has not handled yet.
+/// Whether the log has an event or a datagram for one of these heads that an agent has not handled yet.
 pub async fn has_waiting_event(
     space: &Space,
     agent: &str,
     heads: &[Head],
 ) -> Result<bool, ErrorBody> {
     let mut is_found = false;
-    if heads.iter().any(Head::is_event) {
+    if heads.iter().any(Head::takes_emitted) {
         let visit = |change: &Change, n: u32, effect: &Effect| {
             let trigger = (!is_found).then(|| trigger_of(change, n, effect, false).0);
-            is_found |= trigger.is_some_and(|it| heads.iter().any(|head| head.matches_event(&it)));
+            is_found |=
+                trigger.is_some_and(|it| heads.iter().any(|head| head.matches_emitted(&it)));
         };
         each_unhandled(space, agent, space.feed().applied(), visit).await?;
     }
@@ -284,7 +285,12 @@ pub struct DroppedClauses {
 impl DroppedClauses {
     /// Marks the triggers of a batch that become letters if no clause matches them. `agent` is the name in the space.
     pub async fn mark(&mut self, handle: &AgentHandle, agent: &str, triggers: &mut [Trigger]) {
-        let is_work = |it: &Trigger| matches!(it, Trigger::Event { .. } | Trigger::Activity { .. });
+        let is_work = |it: &Trigger| {
+            matches!(
+                it,
+                Trigger::Event { .. } | Trigger::OrderedDatagram { .. } | Trigger::Activity { .. }
+            )
+        };
         if !triggers.iter().any(is_work) {
             return;
         }

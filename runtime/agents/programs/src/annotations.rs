@@ -151,6 +151,12 @@ pub fn handlers_of(agent: &Agent) -> Vec<Head> {
     agent.declared.iter().filter_map(|it| Head::read(&term_in(&it.predicate, HANDLER)?)).collect()
 }
 
+/// The same with the heads for datagrams, from all that a claim declares.
+pub fn all_heads(declared: &[Declaration]) -> Vec<Head> {
+    let handlers = declared.iter().filter_map(|it| term_in(&it.predicate, HANDLER));
+    handlers.chain(Filter::datagram_heads(declared)).filter_map(|it| Head::read(&it)).collect()
+}
+
 /// Returns which events an agent or instance takes, by its last claim.
 pub fn filter_of(state: &State, name: &str) -> Filter {
     let claim = state.agents().get(name).map(|it| annotated(state, name, it));

@@ -131,6 +131,13 @@ impl Filter {
         all.iter().map(annotation).collect()
     }
 
+    /// Returns the heads for datagrams among the annotations of a claim.
+    pub fn datagram_heads(declared: &[Declaration]) -> impl Iterator<Item = Vec<u8>> {
+        let heads =
+            declared.iter().filter_map(|it| unhex(it.predicate.name.strip_prefix(OF_FILTER)?));
+        heads.filter(|it| matches!(shape::predicate(it), Some(("datagram", 0) | ("udp", 1))))
+    }
+
     /// Reads the filter of an agent, an instance or a partition from what the agent's claim declares.
     pub fn of_claim(agent: &str, declared: &[Declaration]) -> Self {
         let heads = declared.iter().filter_map(|it| {

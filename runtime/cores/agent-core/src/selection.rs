@@ -71,7 +71,7 @@ impl Selection {
     pub(crate) fn selects(&self, change: &Change, n: u32, effect: &Effect) -> bool {
         match effect {
             Effect::Emitted { event } => {
-                (self.datagrams || !Datagram::is_one(&change.by, event))
+                (!Datagram::is_one(&change.by, event) || self.takes_datagrams_of(change))
                     && (self.takes_all
                         || self
                             .dropped_until
@@ -88,12 +88,18 @@ impl Selection {
         }
     }
 
+    fn takes_datagrams_of(&self, change: &Change) -> bool {
+        self.datagrams || self.dropped_until.is_some_and(|it| change.index <= it)
+    }
+
     /// Returns a test that is quick, since it decodes no datagram.
     pub(crate) fn wanted(&self) -> Wanted {
         let own = self.clone();
         Box::new(move |change| {
             change.effects.iter().any(|(n, effect)| match effect {
-                Effect::Emitted { event } if Datagram::is_one(&change.by, event) => own.datagrams,
+                Effect::Emitted { event } if Datagram::is_one(&change.by, event) => {
+                    own.takes_datagrams_of(change)
+                }
                 _ => own.selects(change, *n, effect),
             })
         })

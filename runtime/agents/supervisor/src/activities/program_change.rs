@@ -7,7 +7,7 @@ use synod_api::{Code, ErrorBody};
 use synod_context::{AgentHandle, AgentParts};
 use synod_core::level::Level;
 use synod_engines::in_flight;
-use synod_programs::annotations::handlers_of;
+use synod_programs::annotations::all_heads;
 use synod_programs::{LoadError, Loaded};
 use synod_space::newest::second_level;
 
@@ -37,9 +37,11 @@ impl ProgramChange {
         if !loaded.schedules.is_empty() && space.level() < Level::SECOND {
             second_level(space, "declared schedules").await.map_err(not_claimed)?;
         }
-        let before =
-            space.read_state(move |state| state.agents().get(&name).map(handlers_of)).await;
-        let lost = lost_heads(&before.flatten().unwrap_or_default(), &loaded.handlers);
+        let before = space
+            .read_state(move |state| state.agents().get(&name).map(|it| all_heads(&it.declared)))
+            .await;
+        let heads: Arc<[Head]> = all_heads(&loaded.for_core().declared).into();
+        let lost = lost_heads(&before.flatten().unwrap_or_default(), &heads);
         let has_events = handle.definition.has_shapes()
             && in_flight::has_waiting_event(space, agent, &lost).await.map_err(not_claimed)?;
         if has_events && space.level() < Level::SECOND {
@@ -50,7 +52,7 @@ impl ProgramChange {
             let noted = in_flight::note_dropped(space, agent, (&lost, has_events), None);
             noted.await.map_err(not_claimed)?;
         }
-        Ok(Self { agent: agent.to_owned(), heads: Arc::clone(&loaded.handlers), lost, has_events })
+        Ok(Self { agent: agent.to_owned(), heads, lost, has_events })
     }
 
     /// To be called after the claim. If this fails, nothing is lost: the leader settles the schedules, and all work that the

@@ -20,7 +20,8 @@ use synod_term::{Term, shape};
 const MAX_ORIGINS: usize = 16 * MAX_LETTERS;
 const ORIGINS_PER_CLAUSE: usize = 16;
 
-/// The head of a clause of `on/1`: `start`, `event(From, Term)` or `activity(Key, Result)`.
+/// The head of a clause of `on/1`: `start`, `event(From, Term)`, `activity(Key, Result)`, or one for datagrams as
+/// [`crate::filter`] lists them.
 #[derive(Clone, Debug)]
 pub struct Head {
     encoded: Vec<u8>,
@@ -63,12 +64,23 @@ impl Head {
         form(other).and(form(self)).filter(|_| self.pattern.matches(&other.encoded))
     }
 
-    /// Whether it matches a trigger that is an event.
-    pub fn matches_event(&self, trigger: &Trigger) -> bool {
-        let Trigger::Event { from, term, .. } = trigger else { return false };
-        let event =
-            Term::decode(term).map(|it| Term::structure("event", [Term::atom(from.as_str()), it]));
-        event.is_ok_and(|it| matches_any(std::slice::from_ref(self), &it))
+    /// Whether it is that of a clause for events or datagrams.
+    pub fn takes_emitted(&self) -> bool {
+        matches!(self.term.predicate(), Some(("event", 2) | ("udp", 1) | ("datagram", 0)))
+    }
+
+    /// Whether it matches a trigger that is an event or an ordered datagram.
+    pub fn matches_emitted(&self, trigger: &Trigger) -> bool {
+        let as_head = match trigger {
+            Trigger::Event { from, term, .. } => Term::decode(term)
+                .map(|it| Term::structure("event", [Term::atom(from.as_str()), it])),
+            Trigger::OrderedDatagram { heard, .. } if heard.is_term => {
+                Term::decode(&heard.payload).map(|it| Term::structure("udp", [it]))
+            }
+            Trigger::OrderedDatagram { .. } => Ok(Term::atom("datagram")),
+            _ => return false,
+        };
+        as_head.is_ok_and(|it| matches_any(std::slice::from_ref(self), &it))
     }
 
     /// Whether one of these heads matches all that this one does.
@@ -250,7 +262,7 @@ pub fn mark_if_pending(dropped: &[DroppedClause], trigger: &mut Trigger) {
             let is_known = it.origins.as_ref().is_none_or(|it| it.contains(&work.origin));
             (is_known || index <= it.until) && work.matched_by(&it.head).is_some()
         }
-        None => (it.until == 0 || index <= it.until) && it.head.matches_event(trigger),
+        None => (it.until == 0 || index <= it.until) && it.head.matches_emitted(trigger),
     });
     trigger.position_mut().into_iter().for_each(|it| it.needs_clause = needs_clause);
 }
