@@ -85,3 +85,26 @@ fn a_new_version_runs_a_changed_start_and_keeps_the_rule_of_its_migration() {
         assert_eq!(seen(), "seen(old(1)).\nseen(new(3)).\n");
     });
 }
+
+#[test]
+fn a_start_runs_again_when_a_published_module_changes_what_it_calls() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let publish = |tick: &str, more: &str| {
+        let text = format!(
+            ":- module(setup, [begin/0]).\n:- use_module(library(synod)).\nbegin :- after(0, {tick}).\n{more}"
+        );
+        world.run_ok(["module", "publish", "setup", &world.program("setup.pl", &text)]);
+    };
+    publish("one", "");
+    let text = ":- use_module(net(setup)).\n:- replicated(seen/1).\non(start) :- begin.
+        on(timer(T)) :- assertz(seen(T)).\non(event(_, _, T)) :- assertz(seen(T)).";
+    world.run_ok(["deploy", &file(&world, "a.pl", text)]);
+    node.wait_query("a", "seen(one)");
+    publish("one", "unused.");
+    node.broadcast("event");
+    node.wait_query("a", "seen(event)");
+    publish("two", "");
+    node.wait_query("a", "seen(two)");
+    assert_eq!(node.query("a", "seen(X)"), ["X = one", "X = event", "X = two"]);
+}

@@ -38,7 +38,7 @@ regardless of module. Declare them in each module that uses them.
 6. **A reload takes effect between two events.** Use `synod agent reload NAME` or `synod run --watch`. No event is lost
    or handled twice. Timers, watches, subscriptions and queued messages are kept. If
    the new program does not load, the old one keeps running. A replaced or crashed engine also loads the current file.
-   `on(start)` runs again if a reload or a deployment changes it, or anything that it calls in the program's own files.
+   `on(start)` runs again if a reload, a deployment or a published module changes it, or anything that it calls.
    The timers, watches and subscriptions that it begins then replace those of the previous `on(start)`.
 
 ### Queries that write

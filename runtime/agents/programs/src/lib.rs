@@ -85,6 +85,8 @@ pub struct Loaded {
     pub reading: Reading,
     /// The space's modules that it has loaded, each with an index at which its text was current.
     pub modules: BTreeMap<String, u64>,
+    /// The texts of these modules.
+    pub module_texts: Vec<Arc<str>>,
     /// The facts and events whose arguments name subjects.
     pub subjects: Vec<frame::Declaration>,
     /// The events that the program has clauses for, if these are all.
@@ -149,7 +151,9 @@ impl Loaded {
     fn start_digest(&self) -> Option<[u8; 32]> {
         // A clause that the text does not show may come from any of it.
         let unseen = || self.handlers.iter().any(Head::is_start).then(|| self.files_hash());
-        digests::of_start(&texts_of(&self.files)).or_else(unseen)
+        let mut texts = texts_of(&self.files);
+        texts.extend(self.module_texts.iter().map(ToString::to_string));
+        digests::of_start(&texts).or_else(unseen)
     }
 
     /// Returns a hash of the files that the engine has read.

@@ -89,6 +89,8 @@ pub struct Engine {
     pub fixed_version: Option<u64>,
     /// The space's modules that it has loaded, each with an index at which its text was current.
     modules: BTreeMap<String, u64>,
+    /// The texts of these modules, by their names.
+    pub module_texts: BTreeMap<String, Arc<str>>,
     /// The folder from which its sandbox lets it read these modules.
     pub modules_folder: PathBuf,
     /// How often the space had changed which terms name subjects when the engine was started.
@@ -182,6 +184,7 @@ impl Engine {
                 .collect(),
             fixed_version: None,
             modules: BTreeMap::new(),
+            module_texts: BTreeMap::new(),
             modules_folder: PathBuf::from(&start.modules),
             subject_changes,
             begins_at: 0,
@@ -377,7 +380,8 @@ impl Engine {
     }
 
     /// Records a module that the engine loads, and an index at which its text was current.
-    pub fn add_module(&mut self, name: String, known: u64) {
+    pub fn add_module(&mut self, name: String, known: u64, text: &str) {
+        self.module_texts.insert(name.clone(), text.into());
         self.modules.insert(name, known);
     }
 

@@ -174,7 +174,7 @@ async fn resolve(
         }
         Ask::Module { name } => {
             let (text, known) = module_text(space, &name, engine.begins_at).await?;
-            engine.add_module(name.clone(), known);
+            engine.add_module(name.clone(), known, &text);
             module_file(engine.modules_folder.clone(), &name, text).await
         }
         Ask::Exports { agent: of } => Ok(gather::exports(context, engine, agent, of).await),

@@ -127,6 +127,7 @@ pub(super) async fn loaded(
         reading: Reading::new(native(kind, has_chars), patterns),
         imports: engine.imports.clone(),
         modules: engine.modules().clone(),
+        module_texts: engine.module_texts.values().cloned().collect(),
         warnings,
     })
 }
