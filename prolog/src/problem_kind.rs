@@ -13,6 +13,7 @@ pub(crate) fn kind_of(what: &Term, text: &str) -> ProblemKind {
         Some(("unknown", 2..)) => ProblemKind::UnknownProcedure,
         Some(("missing_export", 1..)) => ProblemKind::NoClauses,
         Some(("undeclared" | "lost", 1..)) => ProblemKind::NotReplicated,
+        Some(("no_trigger" | "used_handler", _)) => ProblemKind::NeverCalled,
         Some(("as_in_swi", 1)) => ProblemKind::Note,
         _ if REFUSALS.iter().any(|words| text.contains(words)) => ProblemKind::Forbidden,
         _ => ProblemKind::Other,

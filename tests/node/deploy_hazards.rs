@@ -108,3 +108,23 @@ fn a_start_runs_again_when_a_published_module_changes_what_it_calls() {
     node.wait_query("a", "seen(two)");
     assert_eq!(node.query("a", "seen(X)"), ["X = one", "X = event", "X = two"]);
 }
+
+#[test]
+fn a_handler_that_is_never_called_is_refused_unless_that_is_confirmed() {
+    for engine in crate::workflows::engines() {
+        let world = World::new();
+        let _node = world.up(&[]);
+        let program = |name: &str, text: &str| {
+            file(&world, name, &format!(":- agent(engine({engine})).\n{text}"))
+        };
+        let short = program("shop.pl", "on(event(_, order(_))).");
+        refused(
+            &world,
+            &["run", "--detach", &short],
+            "shop.pl:3:4: this clause of on/1 is never called",
+        );
+        refused(&world, &["deploy", &short], "--confirm handler");
+        world.run_ok(["deploy", &short, "--confirm=handler"]);
+        world.run_ok(["run", "--detach", &program("own.pl", "on(table).\nlit(X) :- on(X).")]);
+    }
+}

@@ -106,6 +106,7 @@ surprise(_, Clause, repeats_names(Name, Arity, [])) :-
 surprise(Module, Clause, no_trigger(Name, Arity, [])) :-
     synod_program:uses_synod,
     \+ \+ handler_head(_),
+    \+ used(on, 1, _, calls, _),
     host(triggers, Triggers),
     clause(Module:on(Trigger), _, Clause),
     callable(Trigger),

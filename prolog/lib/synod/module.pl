@@ -151,8 +151,8 @@ follow it in the log. Relative file names are resolved against the program's dir
 `use_module(remote(Agent))` and `consult(remote(Agent))` [import all exports](../guides/calls.md#imports) of another
 agent. `use_module(remote(Agent), [seat/2, greeting//1, price/2 as cost])` imports some of them.
 
-Loading warns about undefined predicates, `on/1` clauses that match no trigger, and assertions to predicates that are
-not replicated.
+Loading warns about undefined predicates, and about assertions to predicates that are not replicated. A new program with an
+`on/1` clause that matches no trigger is [refused](../operating/deploy.md#confirm-a-risky-change).
 
 ### Imports, and programs written for SWI-Prolog
 

@@ -23,7 +23,7 @@ own(42).
 ";
 const HEAD: &str = ":- use_module(library(synod)).\n:- replicated(done/2).\n";
 
-fn engines() -> impl Iterator<Item = &'static str> {
+pub(crate) fn engines() -> impl Iterator<Item = &'static str> {
     ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi("workflows"))
 }
 

@@ -64,7 +64,8 @@ is_loaded(Module) :-
 % If the program calls on/1 itself, its clauses are not only for triggers.
 report_triggers :-
     (   synod_calls:called(_, _, _, _, on, 1, _) -> true
-    ;   host(triggers, Triggers),
+    ;   synod_program:uses_synod,
+        host(triggers, Triggers),
         synod_calls:handles(File, From, To, Event),
         \+ ( member(Name/Arity, Triggers), functor(Event, Name, Arity) ),
         (   callable(Event) -> functor(Event, Name, Arity)

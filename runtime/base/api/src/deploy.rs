@@ -48,11 +48,14 @@ pub enum Hazard {
     Overlap,
     /// A predicate with facts gets another arity, and no migration converts them.
     Arity,
+    /// A clause of `on/1` is never called, so that the events which it is meant for would be passed over.
+    Handler,
 }
 
 impl Hazard {
     /// All of them.
-    pub const ALL: [Self; 4] = [Self::Rename, Self::Open, Self::Overlap, Self::Arity];
+    pub const ALL: [Self; 5] =
+        [Self::Rename, Self::Open, Self::Overlap, Self::Arity, Self::Handler];
 
     /// The word by which it is confirmed.
     pub fn name(self) -> &'static str {
@@ -61,6 +64,7 @@ impl Hazard {
             Self::Open => "open",
             Self::Overlap => "overlap",
             Self::Arity => "arity",
+            Self::Handler => "handler",
         }
     }
 }

@@ -120,11 +120,11 @@ struct DryRun {
 
 #[derive(Debug, Args)]
 struct Confirm {
-    /// Accept a change that is refused as a likely mistake: rename, open, overlap or arity; may be repeated
+    /// Accept a change that is refused as a likely mistake: rename, open, overlap, arity or handler; may be repeated
     ///
     /// `rename` keeps the values of a column under a new name. `open` removes the last export, so that all predicates can be
     /// called. `overlap` starts a new agent that does work of another one. `arity` leaves facts behind under their
-    /// predicate's previous arity.
+    /// predicate's previous arity. `handler` keeps a clause of on/1 that is never called.
     #[arg(long, env = "SYNOD_CONFIRM", value_name = "CHANGE", hide_env = true)]
     #[arg(value_delimiter = ',', value_parser = hazard)]
     confirm: Vec<Hazard>,

@@ -6,13 +6,13 @@ use synod_context::{AgentHandle, Context};
 use synod_core::command::Mode;
 use synod_programs::annotations::exports_of;
 use synod_programs::shapes::Shapes;
-use synod_programs::{LoadError, Loaded};
+use synod_programs::{LoadError, Loaded, describe};
 
 /// What is said of a program that has lost its last export.
 pub const OPENS: &str = "the program no longer has exported/1, so members and token holders could call all of its predicates: \
      to keep them closed, add `:- exported([]).`";
 
-/// Returns the hazards of a program for an agent that has had another one, each with a sentence.
+/// Returns the hazards of a program for an agent, each with a sentence.
 pub async fn find(
     context: &Context,
     handle: &AgentHandle,
@@ -21,18 +21,27 @@ pub async fn find(
     let (shapes, name) = (Shapes::of(loaded), handle.definition.name.clone());
     // Instances switch one by one.
     let instance = (loaded.mode == Mode::Each).then(|| format!("{name}@{}", context.node));
+    let program = loaded.program;
     let look = handle.space.read_state(move |state| {
         let orphans = shapes.orphans(state, &name);
         let own = instance.filter(|it| state.agents().contains_key(it)).unwrap_or(name);
-        (shapes.renames(state.kb()), orphans, exports_of(state, &own).is_some())
+        let is_new = state.agents().get(&own).is_none_or(|it| it.program != program);
+        (shapes.renames(state.kb()), orphans, exports_of(state, &own).is_some(), is_new)
     });
-    let (renames, orphans, had_exports) = look.await.ok_or_else(stopping)?;
+    let (renames, orphans, had_exports, is_new) = look.await.ok_or_else(stopping)?;
     let advice = "if it is another column, convert the facts with `:- migration(Name, From, To).`";
     let renames = renames.into_iter().map(|it| (Hazard::Rename, format!("{it}: {advice}")));
     let opens =
         (had_exports && loaded.exports.is_empty()).then(|| (Hazard::Open, OPENS.to_owned()));
     let reshaped = orphans.into_iter().filter(|it| it.is_reshaped);
-    Ok(renames.chain(reshaped.map(|it| (Hazard::Arity, it.text))).chain(opens).collect())
+    // A program that the agent has already must start again after a restart.
+    let idle = loaded.idle_handlers.iter().filter(|_| is_new);
+    let idle = idle.map(|it| (Hazard::Handler, describe(it)));
+    Ok(renames
+        .chain(reshaped.map(|it| (Hazard::Arity, it.text)))
+        .chain(opens)
+        .chain(idle)
+        .collect())
 }
 
 /// Fails for the first hazard that is not confirmed. `command` is what takes the confirmation.

@@ -76,6 +76,8 @@ pub(super) async fn loaded(
         return Err(LoadError::Invariants(why.into()));
     }
     let declared = declared.into_iter().map(declaration).collect();
+    let idle_handlers = warnings.iter().filter(|it| it.kind == frame::ProblemKind::NeverCalled);
+    let idle_handlers = problems(idle_handlers.cloned().collect());
     let (mode, mut warnings) = (mode_of(mode), problems(warnings));
     warnings.extend(overruled(kind, options, &definition.program));
     // A rebuild has to stop at one place, and a toplevel is for goals.
@@ -129,6 +131,7 @@ pub(super) async fn loaded(
         modules: engine.modules().clone(),
         module_texts: engine.module_texts.values().cloned().collect(),
         warnings,
+        idle_handlers,
     })
 }
 

@@ -36,6 +36,8 @@ wire_enum! {
         4 => Forbidden,
         /// Something that is worth knowing, and as a rule is meant.
         5 => Note,
+        /// A clause of `on/1` that no trigger reaches.
+        6 => NeverCalled,
     }
 }
 
