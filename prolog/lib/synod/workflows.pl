@@ -45,7 +45,8 @@ start_workflow(Key, Goal, Options) :- workflows(start(Key, Goal, Options)).
 %
 % Sends Term to a workflow, if the transaction commits. A signal is kept until an `await_signal/2` takes it. If the workflow
 % has not been started after a day, the agent gets a dead letter, and the signal stays. A signal that is never taken is kept as
-% long as the workflow's result: see `workflow_signals/2`.
+% long as the workflow's result: see `workflow_signals/2`. One that is sent after the end also makes a dead letter, unless its
+% transaction starts the workflow again.
 signal_workflow(Key, Term) :- workflows(signal(Key, Term)).
 
 %% cancel_workflow(+Key) is det.

@@ -1,7 +1,8 @@
 %%%% What other transactions ask of a workflow, and the order in which the agent reads that.
 
 /* A piece of mail is `start`, or m(Stamp, Item). The stamp follows from the cause of its transaction, and is also in its event.
-A signal is signal(Term, Start), where Start is `none`, start(Goal, Keep), or `next` if it is for the run in the slot of that name.
+A signal is signal(Term, Start), where Start is `none`, start(Goal, Keep), `next` if it is for the run in the slot of that name,
+or `late` if the run had ended when it was sent.
 Version 0.4.0 has bare items, and signal(Term).
 */
 
@@ -65,7 +66,9 @@ signal(Key, Term) :-
     (   host(workflow(stamp(Key)), Stamp), Stamp \== none ->
         (   first(Key, next, _) -> post(Key, Stamp, signal(Term, next))
         ;   host(workflow(recall(Key, start)), [Start|_]) -> post(Key, Stamp, signal(Term, Start))
-        ;   post(Key, Stamp, signal(Term, none)), host_do(workflow(remember(Key, signal, m(Stamp, signal(Term, none)))))
+        ;   ( first(Key, run, ended-_), is_fifth, host(workflow(has_holder), true) -> Start = late ; Start = none ),
+            post(Key, Stamp, signal(Term, Start)),
+            host_do(workflow(remember(Key, signal, m(Stamp, signal(Term, Start)))))
         )
     ;   first(Key, run, ended-_) -> true
     ;   post(Key, none, signal(Term))

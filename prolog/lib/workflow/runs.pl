@@ -4,6 +4,7 @@ handle(Cause, What, Key) :-
     (   What == wake -> wake(Key)
     ;   What = wake(Stamp) -> wake(Key, Stamp)
     ;   What == work -> work(Key)
+    ;   What == late -> report_late_signal(Key)
     ;   Cause == from(schedule) -> ( What == expire -> expire(Key) ; due(What, Key) )
     ;   Cause = from(_) -> true
     ;   What = '$until'(Id, N) -> check_condition(Key, Id, N)

@@ -1,5 +1,10 @@
 %%%% The signals that the agent has read. The slot `kept` has those that no wait has taken, and `signal` those of version 0.4.0.
 
+receive(Key, Stamp, signal(Signal, late)) :-
+    !,
+    % The letter gets an event of its own, since one for this mail would hold up the next run.
+    emit(Key, late),
+    receive(Key, Stamp, signal(Signal, none)).
 receive(Key, Stamp, Item) :-
     arg(1, Item, Signal),
     (   first(Key, listener, listener(_, _, Signal), listener(Id, N, _)) ->
@@ -14,6 +19,11 @@ receive(Key, Stamp, Item) :-
         ;   default_keep(Seconds), schedule(Key, after(Seconds), expire)
         )
     ).
+
+% Neither a wait nor the handler of the end has seen such a signal, and its sender was told of a success.
+report_late_signal(Key) :-
+    findall(Signal, untaken(Key, kept, 100, Signal), Signals),
+    throw(error(late_signal(Key, Signals), 'a signal came after the end of this workflow: deal with it, and drop this letter')).
 
 take_signal(Key, Pattern, Signal, Stamp) :-
     (   take(Key, signal, Pattern, Signal) -> Stamp = none

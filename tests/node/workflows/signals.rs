@@ -61,3 +61,26 @@ fn a_signal_that_starts_a_run_starts_another_if_that_takes_an_older_one() {
     });
     assert_eq!(node.query("a", "done(single, N)"), ["N = 0", "N = 2", "N = 4"]);
 }
+
+#[test]
+fn a_signal_after_the_end_makes_a_letter_that_holds_up_no_later_run() {
+    for engine in engines() {
+        let world = World::new();
+        let node = world.up(&[]);
+        deploy(&world, engine, &format!("{HEAD}{PROGRAM}"));
+        for n in [1, 3] {
+            transact(&node, &format!("add(single, {n})"));
+            node.wait_query("a", &format!("done(single, {n}), workflow_status(single, ok(_))"));
+        }
+        transact(&node, "signal_workflow(single, item(5))");
+        node.wait_agent("a", |it| it["letters"] == 1);
+        let letters = world.run_ok(["agent", "letters", "a"]);
+        assert!(letters.contains("item(5)"), "{letters}");
+        transact(&node, "start_workflow(single, single)");
+        world.run_ok(["agent", "letters", "a", "--drop", "--all"]);
+        transact(&node, "signal_workflow(single, item(7))");
+        node.wait_query("a", "done(single, 7)");
+        assert_eq!(node.query("a", "done(single, N)"), ["N = 1", "N = 3", "N = 7"], "{engine}");
+        assert_eq!(node.agent("a")["letters"], 0);
+    }
+}

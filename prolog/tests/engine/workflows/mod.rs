@@ -88,6 +88,8 @@ struct World {
     log: VecDeque<(usize, Event, Trigger)>,
     /// The index up to which events are in `log`.
     seen: u64,
+    /// How many signals were sent to a run that had ended. Each makes a letter.
+    late_signals: usize,
 }
 
 fn generated_workflows_do_as_their_model_does() {
@@ -168,6 +170,7 @@ fn play(seed: u64) -> Vec<Run> {
         stored,
         log: VecDeque::new(),
         seen: 0,
+        late_signals: 0,
     };
     for round in 1..=ROUNDS {
         if round == deployment {
@@ -185,7 +188,10 @@ fn play(seed: u64) -> Vec<Run> {
         world.handle(count);
         world.compare();
     }
-    assert_eq!(world.node.failures(), [""; 0], "seed {seed}");
+    let (late, others): (Vec<_>, Vec<_>) =
+        world.node.failures().into_iter().partition(|it| it.starts_with("error(late_signal("));
+    assert!(others.is_empty(), "seed {seed}: {others:?}");
+    assert_eq!(late.len(), world.late_signals, "seed {seed}");
     world.runs
 }
 
@@ -224,7 +230,9 @@ impl World {
         let start = format!("start_workflow({key}, flow({}, {key}))", key % GOALS);
         let send = format!("signal_workflow({key}, s({}, {}))", signal.name, signal.number);
         let command = match (random.below(100), model.status()) {
-            (..10, _) => {
+            (..10, status) => {
+                let is_live = |it| ["running", "cancelling", "compensating", "parked"].contains(&it);
+                self.late_signals += usize::from(!status.is_none_or(is_live));
                 model.signal(signal);
                 return Some(send);
             }
@@ -302,20 +310,24 @@ impl World {
         if !triggers.is_empty() {
             self.node.handle(triggers);
         }
+        let mut reports = Vec::new();
         for change in self.node.changes_after(self.seen) {
             for (n, effect) in &change.effects {
                 let Effect::Emitted { event } = effect else { continue };
-                let key =
-                    stored::number(at(&synod_term::Term::decode(event).unwrap(), &[1])) as usize;
+                let term = synod_term::Term::decode(event).unwrap();
                 let position = Position::new(change.index, *n, change.time);
-                self.log.push_back((
-                    key,
-                    Event::Wake,
-                    Trigger::Event { position, from: "anna".into(), term: event.to_vec() },
-                ));
+                let trigger = Trigger::Event { position, from: "anna".into(), term: event.to_vec() };
+                if stored::name(at(&term, &[2])) == "late" {
+                    reports.push(trigger);
+                } else {
+                    self.log.push_back((stored::number(at(&term, &[1])) as usize, Event::Wake, trigger));
+                }
             }
         }
         self.seen = self.node.state.index();
+        if !reports.is_empty() {
+            self.node.handle(reports);
+        }
     }
 
     fn compare(&mut self) {

@@ -84,6 +84,7 @@ pub fn work(term: &[u8]) -> Option<String> {
         ("work", 0) => "task",
         ("$until", 2) => "condition",
         ("expire", 0) => "expiry",
+        ("late", 0) => "late signal",
         (_, 2) => "deadline",
         _ => "activity",
     };

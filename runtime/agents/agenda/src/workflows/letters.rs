@@ -1,9 +1,9 @@
 //! The dead letters of workflows.
 
 use super::listing::find;
+use super::stored::waiting_key;
 use super::words::short;
 use synod_api::{Code, ErrorBody, error};
-use synod_core::agenda::workflow_about;
 use synod_core::kb::Position;
 use synod_space::Space;
 use synod_term::Term;
@@ -15,7 +15,7 @@ pub async fn check_droppable(
     position: Position,
     trigger: &[u8],
 ) -> Result<(), ErrorBody> {
-    let key = workflow_about(trigger).and_then(|[_, key, _]| Term::decode_spelled(key).ok());
+    let key = waiting_key(trigger).and_then(|key| Term::decode_spelled(key).ok());
     let Some(key) = key else { return Ok(()) };
     match find(space, Some(agent), &key).await {
         Ok(found) if found.result.is_none() => {

@@ -10,7 +10,7 @@ use synod_core::kb::{Indicator, Position};
 use synod_core::subject::Subjects;
 use synod_prolog::workflow::facts_of;
 use synod_prolog::workflow::parts::{Parts, name_of};
-use synod_term::{Term, spelling};
+use synod_term::{Term, shape, spelling};
 
 /// The subject of a key that names none.
 const NOBODY: &str = "$nobody";
@@ -148,7 +148,7 @@ impl<'a> Reader<'a> {
         let key = run.key.clone().normalized().encode().unwrap_or_default();
         let is_own = |trigger: &Bytes| {
             let opened = self.keys.open(trigger).of(trigger)?;
-            Some(*spelling::normal(workflow_about(&opened)?[1]) == *key)
+            Some(*spelling::normal(waiting_key(&opened)?) == *key)
         };
         let all = self.state.agents().get(self.agent).into_iter().flat_map(|it| &it.letters);
         all.filter(|(_, it)| is_own(&it.event) == Some(true))
@@ -205,4 +205,10 @@ impl<'a> Reader<'a> {
         }
         found
     }
+}
+
+/// Returns the key of the workflow that waits for a trigger. None waits for the report of a signal that came too late.
+pub(super) fn waiting_key(trigger: &[u8]) -> Option<&[u8]> {
+    let [_, key, what] = workflow_about(trigger)?;
+    (shape::predicate(what) != Some(("late", 0))).then_some(key)
 }
