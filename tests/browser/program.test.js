@@ -84,6 +84,34 @@ test('what a page cannot do says so, and has changed nothing', async (t) => {
   await problem(page, /send\/2 works in agents on nodes/);
 });
 
+test('an event whose handler throws is handled once by the corrected program', async (t) => {
+  const node = await startNode(t);
+  const program = `${PROGRAM}on(event(_, _, vote(N))) :- ( seen(mended, _) -> true ; throw(wrong) ), assertz(seen(vote, N)).`;
+  const page = await openAgent(t, node, 'votes.pl', program, /has changed nothing/);
+  const reload = async (/** @type {number} */ starts) => {
+    await page.reload();
+    await started(page);
+    await node.broadcast('sum');
+    await answered(page, `aggregate_all(count, seen(_, 0), ${starts})`);
+  };
+  for (const event of ['vote(1)', 'vote(2)']) await node.broadcast(event);
+  await reload(1);
+  await page.evaluate(`agent.run('assertz(seen(mended, yes))')`);
+  for (const starts of [2, 3]) await reload(starts);
+  assert.deepEqual(await query(page, 'seen(vote, N)'), [{ N: 1 }, { N: 2 }]);
+});
+
+test('a clause that fails leaves nothing to the next, and after a cut there is none', async (t) => {
+  const node = await startNode(t);
+  const program = `${PROGRAM}
+on(event(_, _, try(X))) :- assertz(seen(try, first)), ( X == cut -> ! ; true ), fail.
+on(event(_, _, try(X))) :- assertz(seen(try, X)).`;
+  const page = await openAgent(t, node, 'clauses.pl', program, /it failed/);
+  for (const event of ['try(cut)', 'try(second)']) await node.broadcast(event);
+  await answered(page, 'seen(try, second)');
+  assert.deepEqual(await query(page, 'seen(try, X)'), [{ X: 'second' }]);
+});
+
 test('a program that is wrong tells where', async (t) => {
   const node = await startNode(t);
   const text = ':- use_module(library(synod)).\non(event(_, _, a)) :- b.\non(event(_, _, c) :- d.\n';

@@ -2,6 +2,7 @@
 /** Runs an agent in its Worker: brings events to its handlers, and what these have done to the browser and to others. */
 
 import { Synod, SynodError } from '../synod.js';
+import { letterChanges, lettersIn } from './letters.js';
 import { Outbox } from './outbox.js';
 import { PassingError, Prolog, ProgramError } from './prolog.js';
 import { isKnown, resume } from './resume.js';
@@ -73,7 +74,7 @@ class Runner {
   /** What the program has brought. */
   #begun;
   /** @type {Trigger[]} */
-  #waiting = [];
+  #waiting;
   /** @type {Set<Promise<void>>} */
   #keeping = new Set();
   /** Wakes who waits for triggers, or for room for them. */
@@ -117,6 +118,7 @@ class Runner {
     const { problems, dynamic, effects } = prolog.load(program.name, program.text, clauses, state.dynamic ?? []);
     problems.forEach((problem) => this.#report(problem));
     this.#begun = { effects, state: { ...state, dynamic } };
+    this.#waiting = lettersIn(state);
     this.#next = state.next;
     this.#last = state.last ?? 0;
     this.#read = state.next;
@@ -219,8 +221,8 @@ class Runner {
         else if (kind === 'passed') this.#next = [Number(index), 0];
         else if (kind === 'gap') this.#next = [Number(n) + 1, 0];
       }
-      this.#waiting.splice(0, count);
-      const state = this.#next === before ? {} : { next: this.#next, place: this.#place };
+      const state = letterChanges(this.#waiting.splice(0, count), effects);
+      if (this.#next !== before) Object.assign(state, { next: this.#next, place: this.#place });
       const keeping = this.#keep(effects, state).catch((error) => this.#stop(error))
         .finally(() => this.#keeping.delete(keeping));
       if (this.#keeping.add(keeping).size === MAX_KEEPING) await Promise.race(this.#keeping);

@@ -7,7 +7,7 @@
  * What one or several handlers have done, which is kept as a whole or not at all.
  *
  * @typedef {object} Step
- * @property {Record<string, unknown>} state
+ * @property {Record<string, unknown>} state Entries that are `undefined` are removed.
  * @property {Changes} clauses
  * @property {Write[]} writes
  */
@@ -72,7 +72,10 @@ export class Store {
   async commit({ state = {}, clauses = [], writes = [] }) {
     const durability = writes.length > 0 ? 'strict' : 'relaxed';
     const stores = this.#db.transaction(STORES, 'readwrite', { durability });
-    for (const [key, value] of Object.entries(state)) stores.objectStore('state').put(value, key);
+    for (const [key, value] of Object.entries(state)) {
+      if (value === undefined) stores.objectStore('state').delete(key);
+      else stores.objectStore('state').put(value, key);
+    }
     for (const { seq, term } of writes) stores.objectStore('writes').put(term, seq);
     if (clauses.length > 0) {
       stores.objectStore('clauses').add(clauses);

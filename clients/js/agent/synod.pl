@@ -166,10 +166,12 @@ step(Trigger, Effects) :-
     (   transaction(( handler(Term), effects(Effects) )) -> true
     ;   clause_for(Term, _) -> throw(failed)
     ;   Term = gap(_, _) -> throw(Term)
+    ;   Trigger = ["letter", Index, N|_] -> Effects = [[letter, Index, N]]
     ;   Effects = []
     ).
 
 trigger(["event", Index, N, By, Text], event(Index-N, From, Term)) :- atom_string(From, By), received(Text, Term).
+trigger(["letter"|Parts], Event) :- trigger(["event"|Parts], Event).
 trigger(["message", Name, By, Text], message(Topic, From, Term)) :-
     atom_string(Topic, Name), atom_string(From, By), received(Text, Term).
 trigger(["message", Name, By, Text, Id], message(Topic, stranger(Peer, Label), Term)) :-
@@ -179,8 +181,20 @@ trigger(["gap", From, To], gap(From, To)).
 trigger(["start"], start).
 
 handler(Trigger) :-
-    current_predicate(user:on/1),
-    once(user:on(Trigger)).
+    findall(Ref, clause_for(Trigger, Ref), Refs),
+    (   Refs = [_] -> once(user:on(Trigger))
+    ;   first_clause(Refs, Trigger)
+    ).
+
+% As on a node, what a clause has done before it fails is undone. One that fails after a cut is the last.
+first_clause([Ref|Refs], Trigger) :-
+    Choice = choice(cut),
+    (   clause(user:on(Trigger), Body, Ref),
+        transaction(user:( true, Body ; nb_setarg(1, Choice, left), fail ))
+    ->  true
+    ;   Choice == choice(left),
+        first_clause(Refs, Trigger)
+    ).
 
 clause_for(Trigger, Ref) :-
     current_predicate(user:on/1),
@@ -226,7 +240,10 @@ clause_text(Head, Body, Text) :-
 refused(["goal", Id|_], Error, [[threw, Id, Text]]) :- !, error_text(Error, Text).
 refused(_, gap(From, To), [[problem, error, '', 0, 0, Text]]) :- !,
     format(string(Text), "the node has removed the events from ~d to ~d, which were not handled", [From, To]).
-refused(Trigger, Error, [[problem, error, File, Line, 0, Text]]) :-
+refused(Trigger, Error, [[problem, error, File, Line, 0, Text]|Kept]) :-
+    (   Error \== failed, Trigger = [Kind, Index, N|_], memberchk(Kind, ["event", "letter"]) -> Kept = [[letter, Index, N]]
+    ;   Kept = []
+    ),
     (   catch(trigger(Trigger, Term), _, fail), clause_for(Term, Ref) -> place(Ref, File, Line) ; File = '', Line = 0 ),
     (   Error == failed -> Why = "it failed" ; error_text(Error, Why) ),
     last(Trigger, What),

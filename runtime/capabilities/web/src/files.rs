@@ -36,6 +36,7 @@ macro_rules! module {
 pub(crate) const MODULES: &[(&str, &str)] = &[
     module!("agent.js"),
     module!("agent/library.js"),
+    module!("agent/letters.js"),
     module!("agent/outbox.js"),
     module!("agent/prolog.js"),
     module!("agent/resume.js"),
