@@ -126,6 +126,7 @@ pub const AT_BOOT: &[(&str, &str)] = &[
     module!("scryer/workarounds", "synod_dynamic"),
     module!("scryer", "synod_numerals"),
     module!("scryer", "synod_width"),
+    module!("scryer/workarounds", "synod_quotes"),
     module!("scryer/workarounds", "synod_repairs"),
     module!("scryer/workarounds", "synod_guards"),
     ("synod", SYNOD),

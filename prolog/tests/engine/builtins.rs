@@ -5,6 +5,7 @@ use super::node::{Node, Options};
 crate::tests! {
     goals_hold_in_clauses_dynamic_rules_and_queries
     constraints_compute_integers_that_select_clauses
+    the_atom_of_two_quotes_is_written_as_it_is_read
 }
 
 fn goals_hold_in_clauses_dynamic_rules_and_queries() {
@@ -44,5 +45,28 @@ sign(Bits, X) :- D #= -(A >> Bits), A = -1, side(D, X).
     let mut node = Node::start(program, Options::side());
     for goal in ["toss(1798349104000000001, X)", "half(1798349104000000001, X)", "sign(64, X)"] {
         assert_eq!(node.query(goal).0, ["X = tails"], "{goal}");
+    }
+}
+
+fn the_atom_of_two_quotes_is_written_as_it_is_read() {
+    let program = r#"
+:- use_module(library(format)).
+show(1, T) :- writeq(T).
+show(2, T) :- write_canonical(T).
+show(3, T) :- write_term(T, [quoted(false), quoted(true)]).
+show(4, T) :- current_output(S), writeq(S, T).
+show(5, T) :- format("~q", [T]).
+"#;
+    let term = r"f('\'\'','',g('\'\''))";
+    for evaluates in [false, true] {
+        let mut node = Node::start(program, Options { evaluates, ..Options::side() });
+        for n in 1..=5 {
+            let (answers, end) = node.query(&format!("show({n}, {term})"));
+            assert_eq!(
+                (answers.len(), node.printed()),
+                (1, term.repeat(n)),
+                "{n}, {evaluates}: {end:?}"
+            );
+        }
     }
 }

@@ -31,6 +31,12 @@ guard(read(Term), term_got(Term)).
 guard(read(Stream, Term), term_got(Stream, Term)).
 guard(read_term(Term, Options), term_read(Term, Options)).
 guard(read_term(Stream, Term, Options), term_read(Stream, Term, Options)).
+guard(writeq(Term), quoted(Term)).
+guard(writeq(Stream, Term), quoted(Stream, Term)).
+guard(write_canonical(Term), canonical(Term)).
+guard(write_canonical(Stream, Term), canonical(Stream, Term)).
+guard(write_term(Term, Options), written(Term, Options)).
+guard(write_term(Stream, Term, Options), written(Stream, Term, Options)).
 guard(open(File, Mode, Stream), opened(File, Mode, Stream)).
 guard(open(File, Mode, Stream, Options), opened(File, Mode, Stream, Options)).
 guard(set_stream_position(Stream, Position), positioned(Stream, Position)).
@@ -149,6 +155,17 @@ term_read(Stream, Term, Options) :-
         throw(error(syntax_error(invalid_data), read_term/3))
     ;   Term = Found
     ).
+
+quoted(Term) :- ( synod_quotes:is_misquoted(Term) -> written(Term, [quoted(true), numbervars(true)]) ; writeq(Term) ).
+quoted(Stream, Term) :- ( synod_quotes:is_misquoted(Term) -> written(Stream, Term, [quoted(true), numbervars(true)]) ; writeq(Stream, Term) ).
+canonical(Term) :- ( synod_quotes:is_misquoted(Term) -> written(Term, [quoted(true), ignore_ops(true)]) ; write_canonical(Term) ).
+canonical(Stream, Term) :-
+    ( synod_quotes:is_misquoted(Term) -> written(Stream, Term, [quoted(true), ignore_ops(true)]) ; write_canonical(Stream, Term) ).
+
+written(Term, Options) :-
+    ( synod_quotes:quotable(Term, Options, Other, With) -> write_term(Other, With) ; write_term(Term, Options) ).
+written(Stream, Term, Options) :-
+    ( synod_quotes:quotable(Term, Options, Other, With) -> write_term(Stream, Other, With) ; write_term(Stream, Term, Options) ).
 
 opened(File, Mode, Stream) :- opened(File, Mode, Stream, []).
 

@@ -8,7 +8,7 @@ The loader uses its new clauses at once, so what they call stands before them.
 :- module(synod_repairs, []).
 
 :- use_module(library(between), [gen_nat/1]).
-:- use_module(library(charsio), [char_type/2, chars_utf8bytes/2, read_from_chars/2, read_term_from_chars/3]).
+:- use_module(library(charsio), [char_type/2, chars_utf8bytes/2, read_from_chars/2, read_term_from_chars/3, write_term_to_chars/3]).
 :- use_module(library(error), [can_be/2, must_be/2]).
 :- use_module(library(gensym), [gensym/2, reset_gensym/1]).
 :- use_module(library(iso_ext), [bb_b_put/2, bb_put/2, call_with_inference_limit/3, copy_term_nat/2]).
@@ -142,6 +142,15 @@ charsio:read_term_from_chars(Chars, Term, Options) :-
     read_term_from_chars(Chars, Found, Options),
     synod_width:check_text(Chars),
     Term = Found.
+
+written(Term, Options, Chars) :-
+    (   synod_quotes:quotable(Term, Options, Other, With) -> write_term_to_chars(Other, With, Chars)
+    ;   write_term_to_chars(Term, Options, Chars)
+    ).
+
+charsio:write_term_to_chars(Term, Options, Chars) :- written(Term, Options, Chars).
+% It has imported the original.
+format:write_term_to_chars(Term, Options, Chars) :- written(Term, Options, Chars).
 
 % The machine gives the upper case for lower/1, too.
 charsio:char_type(Char, Type) :-
