@@ -6,6 +6,7 @@ crate::tests! {
     goals_hold_in_clauses_dynamic_rules_and_queries
     constraints_compute_integers_that_select_clauses
     the_atom_of_two_quotes_is_written_as_it_is_read
+    expressions_from_outside_have_their_values
 }
 
 fn goals_hold_in_clauses_dynamic_rules_and_queries() {
@@ -68,5 +69,30 @@ show(5, T) :- format("~q", [T]).
                 "{n}, {evaluates}: {end:?}"
             );
         }
+    }
+}
+
+fn expressions_from_outside_have_their_values() {
+    let program = r#"
+:- use_module(library(synod)).
+:- use_module(library(format)).
+:- use_module(library(lists)).
+:- replicated(value/2).
+:- dynamic(loaded/2).
+use(operand, E, V) :- V is E+0.
+use(comparison, E, V) :- E =:= V.
+use(dynamic, E, V) :- loaded(E, V).
+use(sum, E, V) :- sum_list([E], V).
+use(max, E, V) :- list_max([E,E], V), list_min([E,E], V).
+use(format, E, V) :- phrase(format_("~d", [E]), Chars), number_chars(V, Chars).
+loaded(E, V) :- E =:= V.
+wrong(Use) :- value(E, V), member(Use, [operand, comparison, dynamic, sum, max, format]), \+ use(Use, E, V).
+"#;
+    for evaluates in [false, true] {
+        let mut node = Node::start(program, Options { evaluates, ..Options::side() });
+        node.assert("value(-1 >> 64, -1)");
+        node.assert("value(round(2.0**55), 36028797018963968)");
+        let (answers, end) = node.query("findall(V, value(_, V), [_,_]), findall(U, wrong(U), Us)");
+        assert!(answers.concat().ends_with("Us = []"), "{evaluates}: {answers:?} {end:?}");
     }
 }

@@ -189,7 +189,7 @@ check_singletons(Singletons, File, From, To) :-
     ).
 
 check_term(Term, Names, File, Kind, From) :-
-    synod_numbers:note_expressions(Term),
+    synod_numbers:note_rationals(Term),
     (   var(Term) -> host_do(problem(error, File, From, From, variable_clause))
     ;   foreign(Term, Module, PI), host_do(problem(foreign, File, From, From, foreign(Module, PI))), fail
     ;   Term = (:- Directive) -> check_directive(Directive, Names, File, Kind, From)

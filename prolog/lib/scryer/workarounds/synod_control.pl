@@ -174,7 +174,7 @@ in_module(Module, Goal0, Goal) :-
 % What the loader would make of a goal that was built at run time.
 expanded_goal(Goal, Module, Expanded) :-
     (   callable(Goal) ->
-        synod_numbers:note_expressions(Goal),
+        synod_numbers:note_rationals(Goal),
         standard_control(Goal, Standard, _),
         in_module(Module, Standard, Qualified),
         loader:expand_goal(Qualified, Module, Expanded)

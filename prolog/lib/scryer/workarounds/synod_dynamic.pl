@@ -319,7 +319,7 @@ add_rule(End, Module, Row, Head, Body) :-
     (   '$head_is_dynamic'(Module, '$store'(_, _, _)) -> true
     ;   native(z, Module, '$store'(0, none, none), true)
     ),
-    synod_numbers:note_expressions(Head-Body),
+    synod_numbers:note_rationals(Head-Body),
     runnable(Body, Module, '$set_cp'(Cut), Goal),
     catch(synod_dynamic:compiled(z, Module, '$store'(Row, Head, Cut), Goal), error(Error, _), true),
     (   var(Error) -> true

@@ -10,7 +10,6 @@ one misses its clauses. What is computed from a boxed integer is boxed, too, how
 
 :- dynamic(keyed/3).            % Name, Arity, Kind: the first of its clauses with an atomic key has an integer, or other
 :- dynamic(unboxes/0).          % the index tells an integer from another key of the same predicate, or there are rationals
-:- dynamic(builds_expressions/0). % a variable may be bound to an expression that the machine computes wrongly
 :- dynamic(dialect_evaluates/1). % +Goal: a hook, by which library(swi) claims an arithmetic goal
 
 % Half of the limit, so that small steps lead from no boxed integer to one that an index has.
@@ -171,58 +170,42 @@ in_order(>=, A, B) :- A >= B.
 in_order(=:=, A, B) :- A =:= B.
 in_order(=\=, A, B) :- A =\= B.
 
-%%%% What a program needs. To test each operand for an expression would make all arithmetic slower by half.
-
-%% note_expressions(@Term) is det.
+%% note_rationals(@Term) is det.
 %
 % To be called for each clause and goal of the program before it is expanded. Term must be finite.
-note_expressions(Term) :-
-    \+ \+ notes_in(Term, data).
+note_rationals(Term) :-
+    ( \+ unboxes, has_rational(Term) -> '$assertz'(synod_numbers, unboxes, true) ; true ).
 
-notes_in(Term, Where) :-
-    (   \+ compound(Term) -> true
-    ;   Term = [_|_] -> ( '$is_partial_string'(Term), synod_terms:is_list(Term) -> true ; notes_in_all(Term, Where) )
-    ;   Term =.. [_|Arguments],
-        (   Term = rdiv(_, _) -> noted(unboxes)
-        ;   Where == data, is_faulty(Term), \+ is_lambda(Term) -> noted(builds_expressions)
-        ;   true
-        ),
-        (   ( Term = (_ is _) ; comparison(Term, _, _, _) ) -> notes_in_all(Arguments, evaluated)
-        ;   notes_in_all(Arguments, Where)
-        )
+has_rational(Term) :-
+    compound(Term),
+    (   Term = [_|_] -> \+ ( '$is_partial_string'(Term), synod_terms:is_list(Term) ), any_has_rational(Term)
+    ;   Term = rdiv(_, _) -> true
+    ;   Term =.. [_|Arguments], any_has_rational(Arguments)
     ).
 
-notes_in_all(Terms, Where) :-
-    (   nonvar(Terms), Terms = [Term|Rest] -> notes_in(Term, Where), notes_in_all(Rest, Where)
-    ;   notes_in(Terms, Where)
+any_has_rational(Terms) :-
+    (   nonvar(Terms), Terms = [Term|Rest] -> ( has_rational(Term) -> true ; any_has_rational(Rest) )
+    ;   has_rational(Terms)
     ).
-
-is_lambda(Parameters >> _) :-
-    nonvar(Parameters),
-    ( Parameters = _/List -> nonvar(List) ; List = Parameters ),
-    ( List == [] -> true ; List = [_|_] ).
-
-noted(Fact) :-
-    ( '$module_call'(synod_numbers, Fact) -> true ; '$assertz'(synod_numbers, Fact, true) ).
 
 %%%% Goals. `+(+(_))` marks an expression that has been corrected.
 
 %% corrected(+Goal0, -Goal) is semidet.
 %
-% Fails if the machine gets Goal0 right, or if it is no arithmetic.
+% Fails if the machine gets Goal0 right, or if it is no arithmetic. Any variable may turn out to be an expression from outside.
 corrected(Goal0, Goal) :-
     (   Goal0 = (_ is E) -> Operands = E
     ;   comparison(Goal0, _, E, Other), Operands = E-Other
     ),
     \+ ( nonvar(E), E = +(Inner), nonvar(Inner), Inner = +(_) ),
-    (   builds_expressions -> true
+    (   \+ synod_terms:is_ground(Operands) -> true
     ;   has_fault(Operands, 1000) -> true
-    ;   Goal0 = (_ is _), ( var(E) ; unboxes, may_be_boxed(E) ; unboxed(E, 8, _, IsChanged), IsChanged == true ) -> true
+    ;   Goal0 = (_ is _), ( unboxes, may_be_boxed(E) ; unboxed(E, 8, _, IsChanged), IsChanged == true ) -> true
     ),
     synod_terms:is_acyclic(Operands),
     \+ dialect_evaluates(Goal0),
     compiled(Goal0, Compiled),
-    (   builds_expressions, nonvar(Operands), synod_terms:variables(Operands, [Var|Vars]) ->
+    (   nonvar(Operands), synod_terms:variables(Operands, [Var|Vars]) ->
         are_numbers(Vars, Var, Test),
         interpreted(Goal0, Interpreted),
         Goal = ( Test -> Compiled ; Interpreted )

@@ -12,7 +12,7 @@ The loader uses its new clauses at once, so what they call stands before them.
 :- use_module(library(error), [can_be/2, must_be/2]).
 :- use_module(library(gensym), [gensym/2, reset_gensym/1]).
 :- use_module(library(iso_ext), [bb_b_put/2, bb_put/2, call_with_inference_limit/3, copy_term_nat/2]).
-:- use_module(library(lists), [append/3, length/2, member/2, sum_list/2]).
+:- use_module(library(lists), [append/3, length/2, list_max/2, list_min/2, member/2, sum_list/2]).
 :- use_module(library(os), [pid/1, setenv/2, unsetenv/1]).
 
 %%%% library(format). It misplaces signs and digits, so numbers reach it as text.
@@ -73,7 +73,7 @@ other_directive(Format, Arguments, Format, Arguments, []).
 numeral(Letter, Type, Count0, Expression, Chars) :-
     Count is Count0,
     must_be(not_less_than_zero, Count),
-    Number is Expression,
+    synod_numbers:exact_value(Expression, Number),
     ( Type == integer -> must_be(integer, Number) ; true ),
     synod_numerals:numeral(Letter, Count, Number, Chars).
 
@@ -180,11 +180,30 @@ lower_case(Char, Chars) :-
 charsio:get_single_char(Char) :-
     get_char(user_input, Char).
 
-%%%% Sums. See synod_numbers.
+%%%% Sums and extremes. See synod_numbers.
 
-lists:sum_list(Numbers, Sum) :-
+% What is no compound stays, so that the library reports what is wrong with it.
+computed(Items0, Items) :-
+    (   nonvar(Items0), Items0 = [Item0|Rest0] ->
+        ( compound(Item0) -> synod_numbers:exact_value(Item0, Item) ; Item = Item0 ),
+        Items = [Item|Rest],
+        computed(Rest0, Rest)
+    ;   Items = Items0
+    ).
+
+lists:sum_list(Items, Sum) :-
+    computed(Items, Numbers),
     sum_list(Numbers, Boxed),
     synod_numbers:unbox(Boxed, Sum).
+
+% The library returns a single item as it is.
+lists:list_max(Items, Max) :-
+    ( subsumes_term([_], Items) -> Numbers = Items ; computed(Items, Numbers) ),
+    list_max(Numbers, Max).
+
+lists:list_min(Items, Min) :-
+    ( subsumes_term([_], Items) -> Numbers = Items ; computed(Items, Numbers) ),
+    list_min(Numbers, Min).
 
 %%%% Atoms that are stored as compounds without arguments, which the index and the predicates for text do not take for atoms.
 %%%% The machine makes them for its errors, and for goals in which it notes the place of their code.
