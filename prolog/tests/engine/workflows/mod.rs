@@ -231,7 +231,8 @@ impl World {
         let send = format!("signal_workflow({key}, s({}, {}))", signal.name, signal.number);
         let command = match (random.below(100), model.status()) {
             (..10, status) => {
-                let is_live = |it| ["running", "cancelling", "compensating", "parked"].contains(&it);
+                let is_live =
+                    |it| ["running", "cancelling", "compensating", "parked"].contains(&it);
                 self.late_signals += usize::from(!status.is_none_or(is_live));
                 model.signal(signal);
                 return Some(send);
@@ -316,11 +317,16 @@ impl World {
                 let Effect::Emitted { event } = effect else { continue };
                 let term = synod_term::Term::decode(event).unwrap();
                 let position = Position::new(change.index, *n, change.time);
-                let trigger = Trigger::Event { position, from: "anna".into(), term: event.to_vec() };
+                let trigger =
+                    Trigger::Event { position, from: "anna".into(), term: event.to_vec() };
                 if stored::name(at(&term, &[2])) == "late" {
                     reports.push(trigger);
                 } else {
-                    self.log.push_back((stored::number(at(&term, &[1])) as usize, Event::Wake, trigger));
+                    self.log.push_back((
+                        stored::number(at(&term, &[1])) as usize,
+                        Event::Wake,
+                        trigger,
+                    ));
                 }
             }
         }
