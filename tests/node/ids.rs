@@ -1,8 +1,10 @@
 //! `new_id/1` on several nodes.
 
 use crate::group::Group;
-use crate::world::{Node, wait_for};
+use crate::world::{Node, World, wait_for};
 use serde_json::json;
+use std::io::Write;
+use std::os::unix::net::UnixStream;
 
 /// Because of `own/1`, its goals run in forks.
 const PROGRAM: &str = "
@@ -62,4 +64,19 @@ fn no_id_comes_twice_from_any_node_partition_or_fork_or_after_a_crash() {
         let refused = group.places[0].world.run(["query", flag, "new_id(X)"]);
         assert!(refused.code != 0 && refused.stderr.contains("new_id/1"), "{refused:?}");
     }
+}
+
+#[test]
+fn ids_pass_over_what_an_earlier_release_has_imported() {
+    let world = World::new();
+    let _node = world.up_with("a", ":- use_module(library(synod)).\n:- replicated(got/1).");
+    // Such an import has left its rows and its progress, and has named no file.
+    world.run_ok(["transact", "forall(between(10, 17, N), ( Id is 2^N, assertz(got(Id)) ))"]);
+    let row = b"\x82\x01\x49\xd8\x27\x66opened";
+    let head =
+        "POST /v1/import?id=old&count=1 HTTP/1.1\r\nHost: synod\r\nContent-Length: 12\r\n\r\n";
+    let mut socket = UnixStream::connect(synod_api::socket_path(&world.data).unwrap()).unwrap();
+    socket.write_all(&[head.as_bytes(), row].concat()).unwrap();
+    wait_for("the import", || world.run(["facts", "opened/0"]).stdout == "opened.\n");
+    world.run_ok(["transact", "new_id(Id), Id >= 2^18"]);
 }

@@ -1,19 +1,28 @@
 //! How large the integers are that imports have brought. Any of them may be an id of another system, so `new_id/1` keeps clear.
 //!
 //! A fact `'$import'(Bits)` has bit N set for an integer from 2^N to 2^(N+1). So a space notes at most 50 of them, and a few
-//! large values, such as times or phone numbers, do not make the ids large.
+//! large values, such as times or phone numbers, do not make the ids large. Bit 0 says that the imports of 0.5.0 and older
+//! releases, which noted nothing, are included.
 
+use super::notes::note;
 use crate::staging::Row;
+use synod_api::{ErrorBody, stopping};
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, Kb};
-use synod_store::past::IMPORTS;
+use synod_core::level::Level;
+use synod_core::subject::Subjects;
+use synod_space::{Space, proposal_error};
+use synod_store::past::{IMPORTS, is_bookkeeping};
 use synod_term::cbor::{Head, Reader};
 use synod_term::{Term, shape};
+use tokio::task::spawn_blocking;
 
 /// The ids from here on are named by a time in microseconds, which no other space has used yet.
 pub const FIRST_TIMED_ID: u64 = 1_000_000_000_000_000;
 /// The ids of one block. No id is lower.
 pub const BLOCK_IDS: u64 = 1000;
+
+const INCLUDES_OLD: u64 = 1;
 
 /// A set of magnitudes.
 #[derive(Clone, Copy, Debug, Default)]
@@ -31,9 +40,13 @@ impl Magnitudes {
 
     /// Returns those of the integers in some rows, at any depth.
     pub(super) fn of<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Self {
+        Self::of_facts(rows.into_iter().map(|it| &it.fact))
+    }
+
+    fn of_facts(facts: impl Iterator<Item: AsRef<[u8]>>) -> Self {
         let mut bits = 0;
-        for row in rows {
-            let mut reader = Reader::new(&row.fact);
+        for fact in facts {
+            let mut reader = Reader::new(fact.as_ref());
             while !reader.is_at_end() {
                 match reader.head() {
                     Ok(Head::Uint(n @ BLOCK_IDS..FIRST_TIMED_ID)) => bits |= 1 << n.ilog2(),
@@ -61,6 +74,33 @@ impl Magnitudes {
         }
         first
     }
+}
+
+/// Whether a space has an import whose integers nobody has noted. Such an import is older than all that name their files.
+pub fn has_old_imports(kb: &Kb) -> bool {
+    let oldest = |arity: u32| {
+        let all = kb.predicate(&Indicator::new(IMPORTS, arity))?;
+        all.facts_after(None).next().map(|(_, it)| it.id.index)
+    };
+    oldest(5).is_some_and(|import| oldest(3).is_none_or(|named| import < named))
+        && Magnitudes::noted(kb).0 & INCLUDES_OLD == 0
+}
+
+/// Notes the integers of all facts, since it is not known which of them such imports have added.
+pub async fn note_old_imports(space: &Space) -> Result<(), ErrorBody> {
+    space.proposer().raise_if_alone(Level::FIFTH).map_err(|why| proposal_error(&why))?;
+    let kb = space.read_state(|state| state.kb().clone()).await.ok_or_else(stopping)?;
+    let subjects = space.subjects().get();
+    let found = spawn_blocking(move || in_all_facts(&kb, &subjects)).await;
+    let found = found.map_err(|_| stopping())?;
+    note(space, move |kb| Vec::from_iter(found.assertion(kb))).await
+}
+
+fn in_all_facts(kb: &Kb, subjects: &Subjects) -> Magnitudes {
+    let of_programs = kb.predicates().filter(|(of, _)| !is_bookkeeping(of));
+    let stored = of_programs.flat_map(|(_, all)| all.facts_after(None)).map(|(_, it)| it.bytes);
+    let found = Magnitudes::of_facts(stored.filter_map(|it| subjects.open(&it).of(&it)));
+    Magnitudes(found.0 | INCLUDES_OLD)
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 mod addition;
 mod difference;
 pub mod magnitudes;
+mod notes;
 mod present;
 mod progress;
 mod revision;

@@ -5,6 +5,7 @@
 
 use super::difference::{Difference, Key};
 use super::magnitudes::Magnitudes;
+use super::notes::note;
 use super::rows::Rows;
 use super::sources::Source;
 use super::{present, shapes};
@@ -20,9 +21,9 @@ use std::future::ready;
 use std::sync::Arc;
 use synod_api::stopping;
 use synod_api::{Code, ErrorBody, ImportMode, ImportQuery, ImportedFacts, error};
-use synod_core::command::{Draft, Exchange, MAX_DECLARATIONS, Op};
+use synod_core::command::{Exchange, MAX_DECLARATIONS, Op};
 use synod_core::invariant;
-use synod_core::kb::{End, Indicator, Kb, key};
+use synod_core::kb::{End, Indicator, key};
 use synod_core::level::Level;
 use synod_core::migration::marks;
 use synod_core::subject::FORGOTTEN;
@@ -77,26 +78,6 @@ pub(super) async fn revise(
     let warnings = shapes::warnings(space, predicates, has_lost_spellings).await?;
     let index = space.feed().applied();
     Ok(ImportedFacts { added: done.added, skipped: 0, index, warnings, revised: Some(done.counts) })
-}
-
-/// Commits what an import notes beside its facts, if that is anything.
-async fn note(
-    space: &Space,
-    ops: impl Fn(&Kb) -> Vec<Op> + Clone + Send + 'static,
-) -> Result<(), ErrorBody> {
-    for _ in 0..batches::MAX_ATTEMPTS {
-        let ops = ops.clone();
-        let look = space.read_state(move |state| Draft {
-            version: state.index(),
-            reads: Vec::new(),
-            ops: ops(state.kb()),
-        });
-        let draft = look.await.ok_or_else(stopping)?;
-        if draft.ops.is_empty() || batches::commit(space, draft).await?.index()?.is_some() {
-            return Ok(());
-        }
-    }
-    Err(error(Code::Busy, "the import keeps conflicting with other writers: try again"))
 }
 
 fn predicate_in(text: &str) -> Result<Indicator, ErrorBody> {

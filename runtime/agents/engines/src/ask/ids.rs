@@ -6,7 +6,7 @@
 //! It also passes over the integers that imports have brought.
 
 use std::ops::Range;
-use synod_bulk::import::magnitudes::{BLOCK_IDS, FIRST_TIMED_ID, Magnitudes};
+use synod_bulk::import::magnitudes::{self, BLOCK_IDS, FIRST_TIMED_ID, Magnitudes};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, key};
@@ -27,6 +27,7 @@ struct Seen {
     /// The clause order and the value of the fact that counts.
     count: Option<(i64, u64)>,
     imported: Magnitudes,
+    has_old_imports: bool,
 }
 
 impl Seen {
@@ -41,7 +42,12 @@ impl Seen {
             true => Magnitudes::noted(state.kb()),
             false => Magnitudes::default(),
         };
-        Self { index: state.index(), count, imported }
+        Self {
+            index: state.index(),
+            count,
+            imported,
+            has_old_imports: magnitudes::has_old_imports(state.kb()),
+        }
     }
 
     /// The lowest id that no block can have yet.
@@ -63,6 +69,10 @@ pub(super) async fn lease(space: &Space, wanted: u64) -> Result<Term, Term> {
     let mut left = space.unused_ids().lock().await;
     loop {
         let seen = space.read_state(Seen::of).await.ok_or_else(|| not_newest(space))?;
+        if seen.has_old_imports && (space.is_alone() || space.level() >= Level::FIFTH) {
+            magnitudes::note_old_imports(space).await.map_err(|_| not_newest(space))?;
+            continue;
+        }
         let now = seen.next().max(if left.start < FIRST_TIMED_ID { 0 } else { space.time() });
         let is_old = left.start + MAX_BLOCK_AGE * BLOCK_IDS < now;
         // An import may have come since the block was reserved.
