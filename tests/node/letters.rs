@@ -478,6 +478,21 @@ fn a_violation_makes_a_letter_unless_its_sender_is_told_and_so_does_an_error_at_
 }
 
 #[test]
+fn a_flood_of_errors_is_not_run_a_second_time() {
+    let world = World::new();
+    let text = ":- use_module(library(synod)).\n:- replicated(seen/1).
+        on(event(_, _, n(X))) :- assertz(seen(X)), _ is X // 0.";
+    let node = world.up_with("a", text);
+    world.run_ok(["transact", "forall(between(1, 500, N), broadcast(n(N)))"]);
+    let agent = node.wait_agent("a", |agent| agent["letters"] == 500);
+    assert!(agent["fallbacks"]["an error"].as_u64().unwrap() < 100, "{agent}");
+    let letters = node.letters("a");
+    assert!(letters.iter().all(|it| it.to_string().contains("zero")), "{letters:?}");
+    assert_eq!(world.run(["facts", "seen/1"]).stdout, "");
+    node.down();
+}
+
+#[test]
 fn a_violation_makes_a_letter_if_its_sender_waits_for_another_agent() {
     let world = World::new();
     let text = ":- use_module(library(synod)).\n:- replicated(seen/1).

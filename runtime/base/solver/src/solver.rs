@@ -98,7 +98,7 @@ impl Solver {
             return result;
         }
         self.culprit = self.run.culprit(&self.program);
-        self.thrown = self.run.thrown().and_then(|(ball, is_exact)| is_exact.then_some(ball));
+        self.note_thrown();
         if self.run.steps > FEW_STEPS && !self.run.is_spent() && !self.run.has_thrown() {
             let left = self.left.entry(self.subject).or_default();
             let pause = (left.pause * 2).clamp(1, MAX_UNTRIED);
@@ -109,6 +109,10 @@ impl Solver {
         self.run.clear();
         self.run.output = output;
         result
+    }
+
+    fn note_thrown(&mut self) {
+        self.thrown = self.run.thrown().and_then(|(ball, is_exact)| is_exact.then_some(ball));
     }
 
     /// Returns the call at which the last goal has given up, as `name/arity`. Names from data are left out.
@@ -146,8 +150,10 @@ impl Solver {
             Err(Beyond) if run.has_thrown() => Handled::Threw,
             Err(Beyond) => return Err(Beyond),
         };
-        if matches!(handled, Handled::Succeeded | Handled::Skipped) {
-            self.note_end();
+        match handled {
+            Handled::Succeeded | Handled::Skipped => self.note_end(),
+            Handled::Threw => self.note_thrown(),
+            Handled::Failed => {}
         }
         Ok(handled)
     }
