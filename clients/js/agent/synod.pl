@@ -186,7 +186,7 @@ handler(Trigger) :-
     ;   first_clause(Refs, Trigger)
     ).
 
-% As on a node, what a clause has done before it fails is undone. One that fails after a cut is the last.
+% As on a node, what a clause has done before it fails is undone. No clause is tried after one that cuts and fails.
 first_clause([Ref|Refs], Trigger) :-
     Choice = choice(cut),
     (   clause(user:on(Trigger), Body, Ref),

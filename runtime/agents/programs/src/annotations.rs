@@ -151,7 +151,7 @@ pub fn handlers_of(agent: &Agent) -> Vec<Head> {
     agent.declared.iter().filter_map(|it| Head::read(&term_in(&it.predicate, HANDLER)?)).collect()
 }
 
-/// The same with the heads for datagrams, from all that a claim declares.
+/// Returns the heads of all clauses that a claim declares, those for datagrams included.
 pub fn all_heads(declared: &[Declaration]) -> Vec<Head> {
     let handlers = declared.iter().filter_map(|it| term_in(&it.predicate, HANDLER));
     handlers.chain(Filter::datagram_heads(declared)).filter_map(|it| Head::read(&it)).collect()

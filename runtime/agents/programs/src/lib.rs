@@ -111,7 +111,7 @@ pub struct Loaded {
     pub program: [u8; 32],
     /// What the engine has remarked while it loaded.
     pub warnings: Vec<Problem>,
-    /// Those of them that are about a clause of `on/1` that no trigger reaches.
+    /// The warnings about a clause of `on/1` that no trigger reaches.
     pub idle_handlers: Vec<Problem>,
 }
 

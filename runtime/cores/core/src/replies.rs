@@ -1,7 +1,7 @@
 //! The notes by which a sender hears what has become of its event. `commands.cddl` lists them.
 //!
-//! A sender that waits says so beside its event. Each agent that it waits for then writes a report into the transaction that moves its cursor
-//! over the event, so exactly once. Other events cost the log nothing.
+//! A sender that waits says so beside its event. Each awaited agent then writes a report into the transaction that moves its
+//! cursor over the event, so exactly once. Other events cost the log nothing.
 
 use crate::change::{Change, Effect};
 use crate::kb::Position;
@@ -20,7 +20,7 @@ pub fn is_awaited(change: &Change) -> bool {
     awaited_in(change).is_some()
 }
 
-/// Whether it waits for this agent, or for this instance `NAME@NODE` of one.
+/// Whether the sender of a change's event waits for this agent, or for this instance `NAME@NODE` of one.
 pub fn is_awaited_from(change: &Change, instance: &str) -> bool {
     let agent = instance.split_once('@').map_or(instance, |(name, _)| name);
     let is_named = |(name, _): (&str, usize)| name == instance || name == agent;

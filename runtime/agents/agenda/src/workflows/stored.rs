@@ -207,7 +207,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns the key of the workflow that waits for a trigger. None waits for the report of a signal that came too late.
+/// Returns the key of the workflow that waits for a trigger. No workflow waits for the report of a late signal.
 pub(super) fn waiting_key(trigger: &[u8]) -> Option<&[u8]> {
     let [_, key, what] = workflow_about(trigger)?;
     (shape::predicate(what) != Some(("late", 0))).then_some(key)

@@ -6,7 +6,7 @@ use synod_core::command::{Draft, Op};
 use synod_core::kb::Kb;
 use synod_space::Space;
 
-/// Commits the operations for the present facts, if there are any.
+/// Commits the operations that `ops` computes from the present facts, unless there are none.
 pub(super) async fn note(
     space: &Space,
     ops: impl Fn(&Kb) -> Vec<Op> + Clone + Send + 'static,

@@ -34,7 +34,7 @@ pub async fn find(
     let opens =
         (had_exports && loaded.exports.is_empty()).then(|| (Hazard::Open, OPENS.to_owned()));
     let reshaped = orphans.into_iter().filter(|it| it.is_reshaped);
-    // A program that the agent has already must start again after a restart.
+    // Only a new program is refused, so that the agent's present one still starts after a restart.
     let idle = loaded.idle_handlers.iter().filter(|_| is_new);
     let idle = idle.map(|it| (Hazard::Handler, describe(it)));
     Ok(renames
