@@ -88,7 +88,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod-files",
         "runtime/capabilities/files",
-        "api bridge capability cli core net space store term",
+        "api bridge capability cli core engines net space store term",
     ),
     ("synod-gateway", "runtime/capabilities/gateway", "api bridge capability cli net store"),
     (

@@ -131,6 +131,23 @@ fn an_acknowledged_blob_is_on_most_voters_and_comes_to_members_that_join_or_retu
 }
 
 #[test]
+fn a_member_that_joins_gets_the_blobs_of_waiting_events_and_dead_letters() {
+    let (a, b) = (Peer::new("a"), Peer::new("b"));
+    a.world.run_ok(["space", "create", "team"]);
+    a.run_archive();
+    let reader = ":- use_module(library(synod)).\non(event(_, _, scanned(_))) :- throw(jammed).";
+    a.node.run_agent(&a.world.program("reader.pl", reader), "reader", json!({"pause_after": 1}));
+    for text in ["letter", "waiting"] {
+        let goal =
+            format!("blob({:?}, H), broadcast(scanned(H))", a.world.program("scan.txt", text));
+        a.world.run_ok(["transact", "--agent", "archive", &goal]);
+        a.node.wait_agent("reader", |it| it["state"] == "paused");
+    }
+    b.node.join(&a.node.ticket("team"));
+    assert_eq!(b.blobs(), ["letter", "waiting"]);
+}
+
+#[test]
 fn a_member_does_not_leave_with_the_only_copy() {
     let (a, b) = (Peer::new("a"), Peer::new("b"));
     a.world.run_ok(["space", "create", "team"]);

@@ -18,12 +18,13 @@ use synod_context::AgentHandle;
 use synod_context::change_reader::Reader;
 use synod_core::agenda::{self, BY_DECLARATION, SCHEDULES, SENDER, author_by, owner_in, result_in};
 use synod_core::apply::{Change, Effect, State};
-use synod_core::command::partition_name;
+use synod_core::command::{partition_name, whole_name};
 use synod_core::kb::Position;
 use synod_core::migration::is_same_agent;
 use synod_core::registry::{Entry, Registry};
 use synod_programs::Loaded;
 use synod_programs::annotations::handlers_of;
+use synod_programs::deployment::is_retired;
 use synod_prolog::frame::Trigger;
 use synod_space::Space;
 
@@ -134,6 +135,37 @@ pub async fn has_waiting_event(
         each_unhandled(space, agent, space.feed().applied(), visit).await?;
     }
     Ok(is_found)
+}
+
+/// Visits the events and results that any agent has yet to handle, and the dead letters: each opened, with its index.
+pub async fn each_waiting_term(
+    space: &Space,
+    mut visit: impl FnMut(u64, &[u8]) + Send,
+) -> Result<(), ErrorBody> {
+    let look = space.read_state(|state| {
+        let all = state.agents().iter();
+        let whole =
+            all.filter(|(name, it)| whole_name(name) == *name && !is_retired(state, name, it));
+        whole.map(|(name, _)| name.clone()).collect::<Vec<_>>()
+    });
+    for agent in look.await.ok_or_else(stopping)? {
+        let visit = |change: &Change, _, effect: &Effect| {
+            if let Effect::Emitted { event: term } | Effect::Noted { note: term } = effect {
+                visit(change.index, term);
+            }
+        };
+        each_unhandled(space, &agent, space.feed().applied(), visit).await?;
+    }
+    // Letters come last, since an event may become one meanwhile.
+    let look = space.read_state(|state| {
+        let letters = state.agents().values().flat_map(|it| it.letters.values());
+        letters.map(|it| (it.index, it.event.clone())).collect::<Vec<_>>()
+    });
+    let subjects = space.subjects().get();
+    for (index, event) in look.await.ok_or_else(stopping)? {
+        subjects.open_event(&event).of(&event).inspect(|it| visit(index, it));
+    }
+    Ok(())
 }
 
 /// Visits the events and results up to an index that the cursors of an agent have not passed, each with its number in its change.

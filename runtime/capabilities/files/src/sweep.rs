@@ -1,7 +1,7 @@
-//! Removing the blobs that no fact has named for as long as their space keeps its past.
+//! Removing the blobs that no fact or waiting event has named for as long as their space keeps its past.
 
 use crate::files::Files;
-use crate::named::named;
+use crate::named::{named, needed};
 use crate::store::Unnamed;
 use crate::types::{Audience, Hash, Kind, Offer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,7 +67,8 @@ async fn sweep(files: &Files, host: &dyn Host) -> Result<(), ErrorBody> {
         // A fact follows a blob only when that has been copied.
         blobs.retain(|blob| !files.jobs.is_under_way(blob.hash));
         let since = unix_time().as_secs();
-        let found = match host.spaces().into_iter().find(|space| space.id() == id.0) {
+        let space = host.spaces().into_iter().find(|space| space.id() == id.0);
+        let found = match space.clone() {
             Some(space) => match space.sure_time() {
                 Some(micros) => survey(space, &blobs, micros / 1_000_000).await,
                 None => None,
@@ -79,14 +80,40 @@ async fn sweep(files: &Files, host: &dyn Host) -> Result<(), ErrorBody> {
             }
         };
         let Some((standing, named)) = found else { continue };
-        let reviewed = files.in_store(move |store| {
-            blobs.iter().try_for_each(|blob| {
-                store.review(blob, |noted| judge(noted, named.contains(&blob.hash), standing))
-            })
+        let due = files.in_store(move |store| {
+            let mut due = Vec::new();
+            for blob in blobs {
+                store.review(&blob, |noted| {
+                    let verdict = judge(noted, named.contains(&blob.hash), standing);
+                    due.extend(verdict.is_none().then(|| blob.clone()));
+                    verdict.or(Some(noted))
+                })?;
+            }
+            Ok(due)
         });
-        reviewed.await?;
+        remove_unneeded(files, space, due.await?, standing).await?;
     }
     Ok(())
+}
+
+/// Removes the blobs that no waiting event names either. That may need the log, so only those are checked that are about to go.
+async fn remove_unneeded(
+    files: &Files,
+    space: Option<Space>,
+    due: Vec<Offer>,
+    standing: Standing,
+) -> Result<(), ErrorBody> {
+    let needed = match space.filter(|_| !due.is_empty()) {
+        Some(space) => needed(space, due.iter().map(|blob| blob.hash).collect()).await,
+        None => Some(BTreeSet::new()),
+    };
+    let Some(needed) = needed else { return Ok(()) };
+    let reviewed = files.in_store(move |store| {
+        due.iter().try_for_each(|blob| {
+            store.review(blob, |noted| judge(noted, needed.contains(&blob.hash), standing))
+        })
+    });
+    reviewed.await
 }
 
 /// Whether the data folder certainly has no such space. One that is merely closed keeps its blobs.

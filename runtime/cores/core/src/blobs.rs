@@ -2,7 +2,7 @@
 //! has named one. The digest is keyed, so the log does not tell whether the subject had a certain file.
 
 use crate::kb::{Indicator, Kb};
-use crate::subject::{KeyRing, Subjects};
+use crate::subject::{KeyRing, Subjects, may_be_private};
 use data_encoding::{BASE64URL_NOPAD, HEXLOWER_PERMISSIVE};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_term::Term;
@@ -29,9 +29,21 @@ pub fn named(kb: &Kb, subjects: &Subjects, among: &BTreeSet<BlobHash>) -> BTreeS
     for fact in facts.map(|(_, fact)| fact.bytes).filter(|bytes| bytes.len() > DIGITS) {
         let opened = (!subjects.declared.is_empty()).then(|| subjects.open_event(&fact).of(&fact));
         let fact = opened.flatten().unwrap_or(fact);
-        named.extend(hashes_in(&fact).filter(|hash| among.contains(hash)));
+        named.extend(named_by(&fact, &subjects.keys).filter(|hash| among.contains(hash)));
     }
     named
+}
+
+/// Returns the hashes in a term that has been opened, and in its private parts, such as the work of an activity.
+pub fn named_by(term: &[u8], keys: &KeyRing) -> impl Iterator<Item = BlobHash> {
+    let whole = may_be_private(term).then(|| Term::decode_spelled(term).ok()).flatten();
+    let (mut hidden, mut open) = (Vec::new(), Vec::from_iter(&whole));
+    while let Some(part) = open.pop() {
+        let private = keys.open_private(part).and_then(|it| it.encode().ok());
+        hidden.extend(private.iter().flat_map(|it| hashes_in(it)));
+        open.extend(part.parts());
+    }
+    hashes_in(term).chain(hidden)
 }
 
 /// Returns the fact that erases a blob. `None` without the keys.
@@ -66,6 +78,14 @@ mod tests {
         let term = [b"\x82\x78\x40", &[b'a'; 64][..], b"\x78\x40", &[b'z'; 64]].concat();
         assert_eq!(hashes_in(&term).collect::<Vec<_>>(), [[0xaa; 32]]);
         assert_eq!(hashes_in(&term[..66]).count(), 0);
+    }
+
+    #[test]
+    fn private_work_names_its_blobs() {
+        let (keys, hash) = (KeyRing::new([1; 32]), Term::atom("a".repeat(64)).encode().unwrap());
+        let work = keys.seal_work(&hash, &[crate::subject::OWN_KEY].into()).unwrap();
+        let entry = Term::structure("entry", [work]).encode().unwrap();
+        assert_eq!(named_by(&entry, &keys).collect::<Vec<_>>(), [[0xaa; 32]]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What other members have and this node lacks, by whether a fact names it. Pure.
+//! What other members have and this node lacks, by whether a fact or a waiting event names it. Pure.
 
 use crate::types::Hash;
 use std::collections::BTreeSet;
@@ -40,7 +40,9 @@ impl Lacking {
 
     pub(super) fn follow(&mut self, effect: &Effect) {
         match effect {
-            Effect::Asserted { fact, .. } => {
+            Effect::Asserted { fact, .. }
+            | Effect::Emitted { event: fact }
+            | Effect::Noted { note: fact } => {
                 let named = hashes_in(fact).map(Hash);
                 self.wanted
                     .extend(named.filter(|it| self.unnamed.remove(it) || self.unjudged.remove(it)));
@@ -51,7 +53,6 @@ impl Lacking {
                 self.unjudged
                     .extend(freed.filter(|it| self.wanted.remove(it) || self.failed.remove(it)));
             }
-            Effect::Emitted { .. } | Effect::Noted { .. } => {}
         }
     }
 

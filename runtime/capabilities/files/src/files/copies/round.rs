@@ -4,7 +4,7 @@ use super::lacking::Lacking;
 use super::members::Members;
 use super::wire::{Ask, MAX_LISTED, ask};
 use crate::files::Files;
-use crate::named::named;
+use crate::named::needed;
 use crate::store::{Cursor, Held};
 use crate::types::{Audience, Hash, Kind, Offer};
 use futures_util::future::join_all;
@@ -187,8 +187,8 @@ impl Rounds {
         if !self.lacking.unjudged.is_empty() {
             wait_for_keys(space).await?;
             let begun = Instant::now();
-            let found = named(space.clone(), self.lacking.unjudged.clone()).await;
-            self.lacking.judge(found.ok_or_else(stopping)?.1);
+            let found = needed(space.clone(), self.lacking.unjudged.clone()).await;
+            self.lacking.judge(found.ok_or_else(stopping)?);
             self.next_scan = Instant::now() + begun.elapsed() * SCAN_PAUSE;
         }
         Ok(())
