@@ -126,5 +126,6 @@ fn a_handler_that_is_never_called_is_refused_unless_that_is_confirmed() {
         refused(&world, &["deploy", &short], "--confirm handler");
         world.run_ok(["deploy", &short, "--confirm=handler"]);
         world.run_ok(["run", "--detach", &program("own.pl", "on(table).\nlit(X) :- on(X).")]);
+        refused(&world, &["rebuild", "own", &short, "--swap"], "is never called");
     }
 }

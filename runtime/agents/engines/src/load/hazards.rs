@@ -21,27 +21,37 @@ pub async fn find(
     let (shapes, name) = (Shapes::of(loaded), handle.definition.name.clone());
     // Instances switch one by one.
     let instance = (loaded.mode == Mode::Each).then(|| format!("{name}@{}", context.node));
-    let program = loaded.program;
     let look = handle.space.read_state(move |state| {
         let orphans = shapes.orphans(state, &name);
         let own = instance.filter(|it| state.agents().contains_key(it)).unwrap_or(name);
-        let is_new = state.agents().get(&own).is_none_or(|it| it.program != program);
-        (shapes.renames(state.kb()), orphans, exports_of(state, &own).is_some(), is_new)
+        (shapes.renames(state.kb()), orphans, exports_of(state, &own).is_some(), own)
     });
-    let (renames, orphans, had_exports, is_new) = look.await.ok_or_else(stopping)?;
+    let (renames, orphans, had_exports, own) = look.await.ok_or_else(stopping)?;
     let advice = "if it is another column, convert the facts with `:- migration(Name, From, To).`";
     let renames = renames.into_iter().map(|it| (Hazard::Rename, format!("{it}: {advice}")));
     let opens =
         (had_exports && loaded.exports.is_empty()).then(|| (Hazard::Open, OPENS.to_owned()));
     let reshaped = orphans.into_iter().filter(|it| it.is_reshaped);
-    // Only a new program is refused, so that the agent's present one still starts after a restart.
-    let idle = loaded.idle_handlers.iter().filter(|_| is_new);
-    let idle = idle.map(|it| (Hazard::Handler, describe(it)));
+    let idle = new_idle_handlers(handle, &own, loaded).await?;
+    let idle = idle.into_iter().map(|it| (Hazard::Handler, it));
     Ok(renames
         .chain(reshaped.map(|it| (Hazard::Arity, it.text)))
         .chain(opens)
         .chain(idle)
         .collect())
+}
+
+/// Describes the clauses of `on/1` that are never called. The present program of the agent or instance with this name has none,
+/// so that it still starts after a restart.
+pub async fn new_idle_handlers(
+    handle: &AgentHandle,
+    name: &str,
+    loaded: &Loaded,
+) -> Result<Vec<String>, ErrorBody> {
+    let name = name.to_owned();
+    let look = handle.space.read_state(move |state| state.agents().get(&name).map(|it| it.program));
+    let is_new = look.await.ok_or_else(stopping)? != Some(loaded.program);
+    Ok(loaded.idle_handlers.iter().filter(|_| is_new).map(describe).collect())
 }
 
 /// Fails for the first hazard that is not confirmed. `command` is what takes the confirmation.

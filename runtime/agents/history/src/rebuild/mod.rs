@@ -47,7 +47,7 @@ use synod_context::{AgentHandle, Context};
 use synod_core::command::Command;
 use synod_core::level::Level;
 use synod_engine_client::log::AgentLog;
-use synod_engines::load::{beginning, load_as};
+use synod_engines::load::{beginning, hazards, load_as};
 use synod_engines::reading;
 use synod_programs::definition::definition_of;
 use synod_programs::deployment::Seen;
@@ -129,6 +129,14 @@ async fn try_program(
              holders could call all of its predicates: correct that, or add --no-strict",
             agent.definition.name
         );
+        return Err(error(Code::Refused, text));
+    }
+    if is_strict
+        && let Some(idle) =
+            hazards::new_idle_handlers(agent, &agent.definition.name, &loaded).await?.first()
+    {
+        let name = &agent.definition.name;
+        let text = format!("{idle}\n{name} is not rebuilt: correct that, or add --no-strict");
         return Err(error(Code::Refused, text));
     }
     sealing::check(agent, &definition, &loaded).await?;
