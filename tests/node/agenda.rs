@@ -193,6 +193,10 @@ fn nobody_poses_as_the_schedule_or_replaces_that_of_another_agent() {
     assert_eq!(node.wait_query("planner", "rang(forged, From, _)"), ["From = 'agent:schedule'"]);
     let authors = || Vec::from_iter(pending(&world, "_").iter().map(|it| it["set_by"].clone()));
     assert_eq!(authors(), ["schedule", "planner"]);
-    world.run_ok(["transact", "--agent", "schedule", "cancel_event(ring(hourly))"]);
-    assert_eq!(authors(), ["planner"]);
+    for _ in 0..2 {
+        world.run_ok(["transact", "--agent", "schedule", "cancel_event(ring(hourly))"]);
+        assert_eq!(authors(), ["planner"]);
+    }
+    world.run_ok(["transact", "--agent", "schedule", "cancel_event(ring(hourly), planner)"]);
+    assert!(authors().is_empty());
 }

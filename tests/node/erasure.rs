@@ -291,7 +291,8 @@ fn what_was_not_sealed_is_dropped_or_named() {
     let before = positions();
     world.program("a.pl", &text("joined/1+subject(1)"));
     world.run_ok(["agent", "reload", "a"]);
-    let told = world.run(["forget", "erika"]);
+    assert!(world.run(["forget", "erika"]).stderr.contains("is a dead letter of a"));
+    let told = world.run(["forget", "erika", "--abandon"]);
     assert!(told.stdout.contains(", and 1 letters"), "{told:?}");
     assert_eq!(positions(), before[1..]);
     let index = |n: usize| before[n].split('.').next().unwrap();

@@ -284,6 +284,7 @@ or another file.
     event_time/1,           % -Time
     schedule_event/2,       % +When, +Term
     cancel_event/1,         % +Term
+    cancel_event/2,         % +Term, +Agent
     start_activity/3,       % +Key, +Work, +Options
     cancel_activity/1,      % +Key
     start_workflow/2,       % +Key, +Goal

@@ -65,12 +65,22 @@ schedule_event(When, Term) :- host_do(schedule_event(When, Term)).
 
 %% cancel_event(+Term) is det.
 %
-% Cancels this agent's schedule for the ground Term, if the transaction commits. If it has none, the call cancels those of
-% other agents. An event that is already in the log is still handled, also when a schedule is replaced. So a deadline's
-% handler should check that the deadline still applies.
+% Cancels this agent's schedule for the ground Term, if the transaction commits. Those of other agents stay. An event that is
+% already in the log is still handled, also when a schedule is replaced. So a deadline's handler should check that the
+% deadline still applies.
 %
 % ```
 % ?- cancel_event(expired(17)).
 %    true.
 % ```
 cancel_event(Term) :- host_do(cancel_event(Term)).
+
+%% cancel_event(+Term, +Agent) is det.
+%
+% As `cancel_event/1`, for the schedule that Agent has set.
+%
+% ```
+% ?- cancel_event(expired(17), orders).
+%    true.
+% ```
+cancel_event(Term, Agent) :- host_do(cancel_event(Term, Agent)).

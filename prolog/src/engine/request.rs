@@ -49,6 +49,7 @@ requests! {
         "emit" => Emit(event),
         "schedule_event" => ScheduleEvent(when as normal, event),
         "cancel_event" => CancelEvent(event),
+        "cancel_event" => CancelEventOf(event, agent),
         "start_activity" => StartActivity(key, work as work_of_activity, options),
         "cancel_activity" => CancelActivity(key),
         "attempted" => Attempted(answer),

@@ -60,6 +60,7 @@ const EVALUATED: &[(&str, &str, &[&str])] = &[
     ("after/2 every/2 cancel/1", "after(1, once), every(0.5, often), cancel(once)", &[]),
     ("event_time/1", "event_time(X)", &[]),
     ("schedule_event/2 cancel_event/1", "schedule_event(after(5), due), cancel_event(due)", &[]),
+    ("cancel_event/2", "cancel_event(due, bert)", &[]),
     ("start_activity/3 cancel_activity/1", "start_activity(k, n(_), []), cancel_activity(k)", &[]),
     ("start_workflow/2 start_workflow/3", "start_workflow(a, flow), start_workflow(b, flow, [keep(5)])", &[]),
     ("signal_workflow/2 cancel_workflow/1", "signal_workflow(a, hello), cancel_workflow(b)", &[]),

@@ -15,10 +15,12 @@ use synod_calendar::When;
 use synod_core::agenda::{self, BY_START, Entry, ONCE, SCHEDULES};
 use synod_term::Term;
 
-/// Carries out `schedule_event/2`, `cancel_event/1`, `start_activity/3` or `cancel_activity/1`.
+/// Carries out `schedule_event/2`, `cancel_event/1,2`, `start_activity/3` or `cancel_activity/1`.
 pub(super) fn plan(host: &mut Host, request: &R<'_>) -> Result<(), Ball> {
     let (owner, key): (_, &Term) = match request {
-        R::ScheduleEvent(_, event) | R::CancelEvent(event) => (SCHEDULES.to_owned(), event),
+        R::ScheduleEvent(_, event) | R::CancelEvent(event) | R::CancelEventOf(event, _) => {
+            (SCHEDULES.to_owned(), event)
+        }
         R::StartActivity(key, ..) | R::CancelActivity(key) => {
             (role::instance(&host.start, &host.program), key)
         }
@@ -35,21 +37,31 @@ pub(super) fn plan(host: &mut Host, request: &R<'_>) -> Result<(), Ball> {
         _ if !key.is_data() => Err(unbound()),
         R::ScheduleEvent(when, _) => schedule(host, when, key).map(Some),
         R::StartActivity(_, work, options) => activity(host, key, work, options).map(Some),
+        R::CancelEventOf(_, Term::Atom(_)) => Ok(None),
+        R::CancelEventOf(_, Term::Var(_)) => Err(unbound()),
+        R::CancelEventOf(_, agent) => Err(errors::domain("agent_name", (*agent).clone())),
         _ => Ok(None),
     };
     let entry =
         entry.map_err(|ball| in_context(ball, request.name(), request.arguments().len()))?;
+    let set_by = match request {
+        R::CancelEventOf(_, Term::Atom(agent)) => agent.to_string(),
+        _ => author(host).to_owned(),
+    };
+    let is_own = set_by == author(host);
     if let Some(recorded) = &mut host.run.recorded {
         if !is_of_workflow(key) {
             let arguments = request.arguments().into_iter().cloned().collect();
             recorded.push(Term::Compound(request.name().into(), arguments));
         }
-        host.run.test_agenda.set(&owner, key, entry);
+        if is_own {
+            host.run.test_agenda.set(&owner, key, entry);
+        }
         return Ok(());
     }
     let note = match (entry, request) {
         (None, _) if !is_of_workflow(key) && workflows::has_fifth_level(host) => {
-            agenda::cancelled_by(&owner, key.clone(), author(host))
+            agenda::cancelled_by(&owner, key.clone(), &set_by)
         }
         (None, _) => agenda::cancelled(&owner, key.clone()),
         (Some(entry), R::ScheduleEvent(when, _))

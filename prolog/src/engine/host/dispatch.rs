@@ -80,9 +80,11 @@ pub(super) fn carry_out(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> 
         R::AsOfEnd => host.facts.leave_past(),
 
         R::Emit(event) => emit(host, event)?,
-        R::ScheduleEvent(..) | R::CancelEvent(_) | R::StartActivity(..) | R::CancelActivity(_) => {
-            agenda::plan(host, &request)?
-        }
+        R::ScheduleEvent(..)
+        | R::CancelEvent(_)
+        | R::CancelEventOf(..)
+        | R::StartActivity(..)
+        | R::CancelActivity(_) => agenda::plan(host, &request)?,
         R::Attempted(answer) if host.goals.attempt.is_atomic() => {
             writes::end_attempt(host, take(answer))?
         }

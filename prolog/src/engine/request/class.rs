@@ -116,7 +116,7 @@ impl Request<'_> {
             Self::Add(..) | Self::Take(_) | Self::TakeMore(_) | Self::TakeAll(_) | Self::TakeChosen(..)
             | Self::TakeHandle(_) | Self::TakeRange(..) | Self::Attempted(_)
             | Self::Emit(_) | Self::ScheduleEvent(..) | Self::CancelEvent(_) | Self::StartActivity(..)
-            | Self::CancelActivity(_) => Class::Write,
+            | Self::CancelEventOf(..) | Self::CancelActivity(_) => Class::Write,
             Self::Publish(..) | Self::Send(..) | Self::After(..) | Self::Every(..)
             | Self::WatchGoal(_)
             | Self::DatagramSend(..) | Self::UdpSend(..) | Self::Subscribe(..) | Self::Unsubscribe(_) | Self::Cancel(_)

@@ -2,7 +2,7 @@
 
 use super::blobs::Blobs;
 use super::letters::Letters;
-use super::pending;
+use super::pending::Settlement;
 use super::presence::{has_private, is_forgotten_in_log, is_present};
 use super::unsealed::{Plain, is_blank_before, is_of_erasure};
 use super::users;
@@ -93,10 +93,12 @@ pub(crate) async fn forget(
     if !is_known && !force {
         return Err(unknown(&plain.term, space));
     }
-    let workflows = match is_sealed && !request.abandon {
-        true => pending::settle(host, space, &subjects, id).await?,
-        false => 0,
-    };
+    let mut settlement =
+        (has_subjects && !request.abandon).then(|| Settlement::new(host, space, id));
+    // Before anything is erased, since this may refuse.
+    if let Some(settlement) = &mut settlement {
+        settlement.settle().await?;
+    }
     let as_subject = has_subjects.then_some((&plain.bytes, is_sealed));
     let as_user = user.as_ref().map(|it| (&it.subject, it.calls > 0));
     let (mut ids, mut spent) = (Vec::new(), Vec::new());
@@ -109,10 +111,9 @@ pub(crate) async fn forget(
     let (mut facts, behind) = (BTreeMap::new(), agents_behind(space).await);
     let mut blobs = Blobs::new(Arc::clone(&subjects), sealed.clone());
     blobs.erase_in_log(space).await?;
-    // What is written meanwhile is sealed by the same key until it is destroyed.
-    traces.retract(space, &[], &mut facts, &mut blobs).await?;
-    let index = traces.retract(space, &ids, &mut facts, &mut blobs).await?;
-    traces.retract(space, &[], &mut facts, &mut blobs).await?;
+    let index = traces.retract(space, &ids, settlement.as_mut(), &mut facts, &mut blobs).await?;
+    // What was written meanwhile is sealed by the key that is destroyed now.
+    traces.retract(space, &[], None, &mut facts, &mut blobs).await?;
     let keys = Arc::clone(space.subjects());
     let flushed = spawn_blocking(move || keys.flush()).await.map_err(|_| stopping())?;
     flushed
@@ -142,7 +143,7 @@ pub(crate) async fn forget(
         index,
         facts,
         letters,
-        workflows,
+        workflows: settlement.map_or(0, |it| it.count_cancelled()),
         blobs: blobs.count_unnamed(space).await?,
         calls: user.map_or(0, |user| user.calls),
         sealed_since,
@@ -332,10 +333,15 @@ impl Traces {
         &self,
         space: &Space,
         destroy: &[KeyId],
+        mut settlement: Option<&mut Settlement<'_>>,
         retracted: &mut BTreeMap<String, u64>,
         blobs: &mut Blobs,
     ) -> Result<u64, ErrorBody> {
         for _ in 0..MAX_ATTEMPTS {
+            let settled = match &mut settlement {
+                Some(settlement) => Some(settlement.settle().await?),
+                None => None,
+            };
             let traces = self.clone();
             let found = space
                 .read_state(move |state| {
@@ -363,7 +369,9 @@ impl Traces {
                 return Ok(version);
             }
             ops.extend(exemption);
-            let draft = Draft { version, reads: Vec::new(), ops };
+            let (version, reads) =
+                settled.map_or((version, Vec::new()), |it| (it.version, it.reads));
+            let draft = Draft { version, reads, ops };
             match commit_draft(space, &[], draft).await {
                 Committed::At(index) => {
                     for Found { predicate, .. } in
@@ -377,7 +385,7 @@ impl Traces {
                         return Ok(index);
                     }
                 }
-                // Somebody else has retracted one of them.
+                // Somebody else has retracted one of them, or has added work.
                 Committed::Conflict(_) => {}
                 Committed::Refused(why) => return Err(why),
                 Committed::NotProposed(why) => return Err(proposal_error(&why)),

@@ -18,7 +18,8 @@ use synod_core::agenda::{self, Entry, ONCE, SCHEDULES, WORKFLOW_FACTS, workflow_
 use synod_core::apply::{Change, Effect, State};
 use synod_core::command::whole_name;
 use synod_core::kb::{Indicator, Kb};
-use synod_core::subject::{KeyId, Subjects, find_keys, private_keys};
+use synod_core::subject::{KeyId, Subjects, find_keys, private_keys, work_key};
+use synod_core::transaction::Draft;
 use synod_engines::in_flight::each_unhandled;
 use synod_programs::deployment::is_retired;
 use synod_space::Space;
@@ -42,40 +43,58 @@ struct Pending {
     waiting: Vec<String>,
 }
 
-/// Returns how many workflows it has cancelled, once nothing is pending that would be lost with this key.
-pub(crate) async fn settle(
-    host: &dyn Host,
-    space: &Space,
-    subjects: &Arc<Subjects>,
+/// Brings the pending work of a subject to an end.
+pub(crate) struct Settlement<'a> {
+    host: &'a dyn Host,
+    space: &'a Space,
+    subjects: Arc<Subjects>,
     id: KeyId,
-) -> Result<u64, ErrorBody> {
-    let (end, mut pause, mut cancelled) = (Instant::now() + PATIENCE, FIRST_PAUSE, BTreeSet::new());
-    loop {
-        let Pending { workflows, under_way, mut waiting } = find(space, subjects, id).await?;
-        if workflows.is_empty() && under_way.is_empty() && waiting.is_empty() {
-            return Ok(cancelled.len() as u64);
-        }
-        let is_late = Instant::now() >= end;
-        // A request that is going to be refused cancels nothing.
-        let may_cancel = waiting.is_empty() && under_way.is_empty();
-        for (agent, key) in workflows {
-            let name = format!("the workflow {key} of {agent}");
-            if is_late {
-                waiting.push(format!("{name} has not ended"));
-            } else if may_cancel && !cancelled.contains(&name) {
-                match cancel(host, space, &agent, key).await {
-                    Ok(()) => drop(cancelled.insert(name)),
-                    Err(why) => {
-                        waiting.push(format!("{name} cannot be cancelled ({})", why.message))
+    /// The workflows that it has cancelled, in words.
+    cancelled: BTreeSet<String>,
+}
+
+impl<'a> Settlement<'a> {
+    pub(crate) fn new(host: &'a dyn Host, space: &'a Space, id: KeyId) -> Self {
+        Self { host, space, subjects: space.subjects().get(), id, cancelled: BTreeSet::new() }
+    }
+
+    pub(crate) fn count_cancelled(&self) -> u64 {
+        self.cancelled.len() as u64
+    }
+
+    /// Waits until nothing is pending that would be lost with the subject's key. Returns a draft that conflicts with later work.
+    pub(crate) async fn settle(&mut self) -> Result<Draft, ErrorBody> {
+        let Self { host, space, subjects, id, cancelled } = self;
+        let (end, mut pause) = (Instant::now() + PATIENCE, FIRST_PAUSE);
+        loop {
+            let version = space.feed().applied();
+            let Pending { workflows, under_way, mut waiting } = find(space, subjects, *id).await?;
+            if workflows.is_empty() && under_way.is_empty() && waiting.is_empty() {
+                return Ok(Draft { version, reads: vec![work_key(*id).0], ops: Vec::new() });
+            }
+            let is_late = Instant::now() >= end;
+            // A request that is going to be refused cancels nothing.
+            let may_cancel = waiting.is_empty() && under_way.is_empty();
+            for (agent, key) in workflows {
+                let name = format!("the workflow {key} of {agent}");
+                if is_late {
+                    waiting.push(format!("{name} has not ended"));
+                } else if may_cancel && !cancelled.contains(&name) {
+                    match cancel(*host, space, &agent, key).await {
+                        Ok(()) => drop(cancelled.insert(name)),
+                        Err(why) => {
+                            waiting.push(format!("{name} cannot be cancelled ({})", why.message))
+                        }
                     }
                 }
             }
+            if is_late || !waiting.is_empty() {
+                let all = waiting.into_iter().chain(under_way).collect();
+                return Err(refusal(all, cancelled.len()));
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(PATIENCE / 10);
         }
-        if is_late || !waiting.is_empty() {
-            return Err(refusal(waiting.into_iter().chain(under_way).collect(), cancelled.len()));
-        }
-        sleep(pause).await;
-        pause = (pause * 2).min(PATIENCE / 10);
     }
 }
 
@@ -138,6 +157,10 @@ async fn find(space: &Space, subjects: &Arc<Subjects>, id: KeyId) -> Result<Pend
             if agent.runs { (under_way, "") } else { (waiting, ", which does not run,") };
         list.extend((count > 0).then(|| format!("{name}{how} has not handled {count} events")));
     }
+    // An event that was handled meanwhile may have become a letter or a workflow.
+    let look = space.read_state(|state| (state.kb().clone(), agents_of(state)));
+    let agents;
+    (search.kb, agents) = look.await.ok_or_else(stopping)?;
     // Opening takes too long for the thread that applies commands.
     let rest = spawn_blocking(move || {
         search.add_workflows(&agents);

@@ -156,8 +156,7 @@ pub fn cancelled(owner: &str, key: Term) -> Term {
     Term::structure(CANCELLED, [Term::atom(owner), key])
 }
 
-/// Returns the note by which an agent removes all activities with a key, or its schedule of an event. If it has no such schedule,
-/// it means those of the others.
+/// Returns the note that removes all activities with a key, or the schedule of an event that an agent has set.
 pub fn cancelled_by(owner: &str, key: Term, agent: &str) -> Term {
     Term::structure(CANCELLED, [Term::atom(owner), key, Term::atom(agent)])
 }
@@ -282,7 +281,7 @@ impl<'a> Head<'a> {
 /// What a note does to the agenda.
 pub(crate) enum Instruction<'a> {
     Plan(Head<'a>),
-    /// An owner, a key, and the agent that cancels.
+    /// An owner, a key, and the agent whose schedule is meant.
     Cancel(&'a str, &'a [u8], Option<&'a str>),
     Take(i64),
     /// The number of an entry, and its next due time and progress, encoded.

@@ -86,12 +86,10 @@ impl AgendaKeeper {
                 self.unplan(facts, self.agenda.number_of(owner, key))
             }
             Instruction::Cancel(owner, key, Some(by)) => {
+                // Activities have no author, nor have schedules of version 0.3.0.
+                let is_own = |stored: Bytes| author_in(&stored).is_none_or(|it| it == by);
                 let mut all: Vec<_> = self.agenda.numbers_of(owner, key).collect();
-                let is_own =
-                    |n: &i64| planned(facts.kb(), *n).is_some_and(|it| author_in(&it) == Some(by));
-                if all.iter().any(is_own) {
-                    all.retain(is_own);
-                }
+                all.retain(|number| planned(facts.kb(), *number).is_some_and(is_own));
                 all.into_iter().for_each(|number| self.unplan(facts, Some(number)));
             }
             Instruction::Handled(owner, at) => self.unplan(facts, self.agenda.ended_at(owner, at)),

@@ -9,7 +9,8 @@ use super::{State, agenda, records};
 use crate::change::{Change, Effect};
 use crate::command::{ClientNumber, LetterNote, Op, Origin, RangeRead, Transaction, whole_name};
 use crate::kb::{Fact, Indicator, Position};
-use crate::subject::FORGOTTEN;
+use crate::level::Level;
+use crate::subject::{FORGOTTEN, subjects_of_work, work_key};
 use bytes::Bytes;
 
 impl State {
@@ -116,6 +117,11 @@ impl State {
     /// Carries out an operation. If a transaction retracts a fact twice, the second time has no effect.
     pub(super) fn write(&mut self, n: u32, op: &Op) -> Option<Effect> {
         let Chain { index, time, .. } = self.place;
+        if self.level() >= Level::FIFTH {
+            subjects_of_work(op)
+                .into_iter()
+                .for_each(|id| self.conflicts.raise(work_key(id), index));
+        }
         match op {
             Op::Emit { event } => Some(Effect::Emitted { event: Bytes::copy_from_slice(event) }),
             Op::Note { note } if RangeRead::is_one(note) || LetterNote::is_one(note) => None,

@@ -30,6 +30,7 @@ mod seal;
 mod tests;
 mod ties;
 mod touched;
+mod work;
 
 pub use answer::AnswerKey;
 pub(crate) use declared::is_sealed;
@@ -40,3 +41,5 @@ pub use runs::user_subject;
 pub use seal::SealError;
 pub use seal::{Opened, Subjects, find_keys};
 pub use ties::{TIED, Tie};
+pub(crate) use work::subjects_of_work;
+pub use work::work_key;

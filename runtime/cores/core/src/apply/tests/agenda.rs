@@ -4,7 +4,7 @@ use crate::agenda::{
     predicate, result, retried, schedule_progress, taken,
 };
 use crate::level::Level;
-use crate::subject::Declared;
+use crate::subject::{Declared, KeyId, KeyRing, work_key};
 
 fn raised() -> Space {
     let mut space = Space::new();
@@ -70,7 +70,7 @@ fn only_notes_write_entries_and_only_at_the_second_level() {
     let is_malformed = |outcome| matches!(outcome, Outcome::Refused(_, Refusal::Malformed));
     let mut old = Space::new();
     assert!(is_malformed(old.write(vec![plan(1, 10, ONCE)])));
-    assert_eq!(Command::level_of(&old.last), Level::SECOND);
+    assert_eq!(Command::decode(&old.last).unwrap().level(), Level::SECOND);
     let mut space = raised();
     space.write(vec![plan(1, 10, ONCE)]);
     let order = queue(&space)[0].1;
@@ -137,7 +137,7 @@ fn a_retry_keeps_the_work_and_needs_the_third_level() {
     space.write(vec![start(1.into())]);
     let retry = vec![note(&retried(attempts(&space)[0].1, 7, Term::atom("failed")))];
     assert!(matches!(space.write(retry.clone()), Outcome::Committed(_)));
-    assert_eq!(Command::level_of(&space.last), Level::THIRD);
+    assert_eq!(Command::decode(&space.last).unwrap().level(), Level::THIRD);
     assert!(matches!(space.write(retry), Outcome::Refused(_, Refusal::Conflict(_))));
     let Entry { due, work, progress, .. } =
         Entry::decode(&space.state.planned(attempts(&space)[0].1).unwrap()).unwrap();
@@ -244,11 +244,26 @@ fn each_agent_has_its_own_schedule_of_an_event() {
     assert_eq!(all(&space), ["a8", "b8", "c9"]);
     space.write(vec![cancel("a")]);
     assert_eq!(all(&space), ["b8", "c9"]);
-    space.write(vec![cancel("d")]);
+    space.write(vec![cancel("a"), cancel("d")]);
+    assert_eq!(all(&space), ["b8", "c9"]);
+    space.write(vec![cancel("b"), cancel("c")]);
     assert!(space.state.kb().is_empty());
 
     let mut old = at_level(Level::FOURTH);
     old.write(vec![set("a", 5, ONCE), set("b", 6, ONCE)]);
     assert!(matches!(old.write(vec![cancel("b")]), Outcome::Refused(_, Refusal::Malformed)));
     assert_eq!(all(&old), ["b6"], "as in the logs of 0.5.0");
+}
+
+#[test]
+fn new_work_of_a_subject_conflicts_with_forgetting_it() {
+    let (mut space, keys) = (at_level(Level::FIFTH), KeyRing::new([1; 32]));
+    let version = space.state.index();
+    let work = keys.seal_work(&encoded(&Term::atom("mail")), &[KeyId(7)].into()).unwrap();
+    space.write(vec![note(
+        &Entry { work, ..Entry::schedule(1.into(), 5, Term::atom(ONCE)) }.note(),
+    )]);
+    let forget = |id| Draft { version, reads: vec![work_key(KeyId(id)).0], ops: Vec::new() };
+    assert!(matches!(space.propose(forget(7)), Outcome::Refused(_, Refusal::Conflict(_))));
+    assert!(matches!(space.propose(forget(8)), Outcome::Committed(_)));
 }
