@@ -9,10 +9,17 @@ const PROGRAM: &str = ":- use_module(library(synod)).
 :- replicated(done/1).
 on(event(_, _, work(Seconds))) :- sleep(Seconds), assertz(done(Seconds)).";
 
-/// Returns `succeeded` and `agent_behind` of a goal.
+/// Returns `succeeded` and `agent_behind` of a goal, or the code of its error.
+fn ask_by(node: &Node, field: &str, goal: &str, index: u64) -> Value {
+    let request = json!({"goal": goal, "agent": "a", field: index});
+    match node.ask("POST", "/v1/query", &request).unwrap() {
+        (200, answer) => json!([answer["succeeded"], answer["agent_behind"]]),
+        (_, refusal) => refusal["code"].clone(),
+    }
+}
+
 fn ask(node: &Node, goal: &str, index: u64) -> Value {
-    let answer = node.post("/v1/query", &json!({"goal": goal, "agent": "a", "min_index": index}));
-    json!([answer["succeeded"], answer["agent_behind"]])
+    ask_by(node, "min_index", goal, index)
 }
 
 #[test]
@@ -27,7 +34,10 @@ fn a_goal_waits_for_an_agent_that_works_or_starts_and_tells_of_one_that_is_pause
     let last = node.broadcast("work(never)");
     node.wait_agent("a", |agent| agent["state"] == "paused");
     assert_eq!(ask(&node, "done(1)", last), json!([true, null]));
-    assert_eq!(ask(&node, "done(0)", node.broadcast("work(0)")), json!([false, true]));
+    let waiting = node.broadcast("work(0)");
+    assert_eq!(ask(&node, "assertz(done(0))", waiting), "behind");
+    assert_eq!(ask_by(&node, "seen_index", "done(0)", waiting), json!([false, true]));
+    assert_eq!(ask(&node, "done(1)", last), json!([true, true]));
     assert_eq!(ask(&node, "done(0)", 0), json!([false, true]));
     world.run_ok(["broadcast", "work(0)"]);
     let asked = world.run(["query", "done(1)"]);
@@ -63,7 +73,9 @@ fn a_goal_that_is_passed_on_waits_and_tells_likewise() {
     away.node().wait_query("other", "catch(a::true, _, fail)");
     away.world.run_ok(["broadcast", "work(2)"]);
     away.world.run_ok(["call", "a", "done(2)"]);
+    assert_eq!(ask(away.node(), "done(1)", away.node().broadcast("work(1)")), json!([true, null]));
     // Each is within the limit of a handler, and together they are more than a goal waits.
-    let indexes = [(); 6].map(|()| away.node().broadcast("work(3)"));
-    assert_eq!(ask(away.node(), "true", indexes[5]), json!([true, true]));
+    let indexes = [(); 8].map(|()| away.node().broadcast("work(3)"));
+    assert_eq!(ask(away.node(), "true", indexes[7]), "behind");
+    assert_eq!(ask_by(away.node(), "seen_index", "true", indexes[7]), json!([true, true]));
 }

@@ -426,7 +426,7 @@ remote(Agent, Goal, Options) :-
     option(chunk(Limit), Options, 16),
     term_text(Goal, Text, Names),
     known(Index),
-    answers(_{agent:Agent, goal:Text, min_index:Index}, 0, Limit, Answer),
+    answers(_{agent:Agent, goal:Text, seen_index:Index}, 0, Limit, Answer),
     findall(Name=_, member(Name=_, Names), Found),
     bind_answer(Answer, Found),
     programs_text(Found, Names).
@@ -440,7 +440,7 @@ answers(Body, Seen, Limit, Answer) :-
     (   Found.more == true
     ->  (   member(Answer, New)
         ;   More is Limit * 8,
-            ( del_dict(min_index, Body, _, Rest) -> true ; Rest = Body ),
+            ( del_dict(seen_index, Body, _, Rest) -> true ; Rest = Body ),
             answers(Rest.put(as_of, Found.index), Limit, More, Answer)
         )
     ;   member(Answer, New)

@@ -5,7 +5,7 @@ import { PerIdentity } from './identity.js';
 import { LONGEST_ATTEMPT, LONGEST_PAUSE, SILENCE } from './time.js';
 /** @import { Request, Urls } from '../synod.d.ts' */
 
-const TAKE_MIN_INDEX = new Set(['/v1/query', '/v1/facts', '/v1/transact']);
+const INDEX_FIELDS = new Map([['/v1/query', 'seen_index'], ['/v1/transact', 'seen_index'], ['/v1/facts', 'min_index']]);
 
 export class Nodes {
   #urls;
@@ -64,7 +64,8 @@ export class Nodes {
   bodyOf(identity, { path, body }) {
     const { index } = this.#seenBy(identity);
     const { min_index = 0, as_of } = /** @type {{ min_index?: number, as_of?: number }} */ (body ?? {});
-    return TAKE_MIN_INDEX.has(path) && as_of === undefined && index > min_index ? { ...body, min_index: index } : body;
+    const field = INDEX_FIELDS.get(path);
+    return field && as_of === undefined && index > min_index ? { ...body, [field]: index } : body;
   }
 
   /** @param {string} identity */

@@ -7,7 +7,7 @@ import { SynodError } from './errors.js';
 /** The fields of answers that are warnings, with their codes. @type {[string, string, (value: any) => string][]} */
 const WARNINGS = [
   ['stale_ms', 'stale', (ms) => `the answer may be stale: the node has followed no leader for ${ms} ms`],
-  ['agent_behind', 'agent_behind', () => 'the agent has not handled all events up to min_index'],
+  ['agent_behind', 'agent_behind', () => 'the agent has not handled all events that the client has seen'],
   ['has_written', 'has_written', () => 'the goal has failed, and what its transaction/1 had committed stays'],
 ];
 export const CONNECTED = { code: 'connected', message: 'the node follows a leader again' };

@@ -15,7 +15,7 @@ class Answer:
     """An answer of a goal: its text, and the values of the goal's variables.
 
     `stale_ms` says for how long the node has followed no leader, if so. With `agent_behind` the
-    agent had not handled all events up to `min_index`.
+    agent had not handled all events that the client has seen.
     """
 
     text: str

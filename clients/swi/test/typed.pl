@@ -63,7 +63,7 @@ test(hung, Answers = [_]) :-
     synod_rpc(bank, same, _{value:1}, Answers, [node(several), timeout(4)]).
 test(a_query_is_not_sent_twice, throws(error(synod(disconnected, _), _))) :-
     proxy_first, refuse([502]), synod_query(true, [node(several)]).
-test(reads_ask_for_what_was_seen, Body = _{min_index:Index}) :-
+test(reads_ask_for_what_was_seen, Body = _{seen_index:Index}) :-
     proxy_first, synod_broadcast(nothing, [node(several), index(Index)]),
     synod_client:connection([node(several)], Connection),
     synod_nodes:not_older(Connection, '/v1/query', _{}, Body).

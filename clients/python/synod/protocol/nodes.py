@@ -15,7 +15,7 @@ from .http import Request
 from .identity import PerIdentity
 
 MAX_IDLE = 64
-TAKE_MIN_INDEX = frozenset({"/v1/query", "/v1/facts", "/v1/transact"})
+INDEX_FIELDS = {"/v1/query": "seen_index", "/v1/transact": "seen_index", "/v1/facts": "min_index"}
 
 
 class Node:
@@ -97,7 +97,7 @@ class Nodes:
     def not_older(self, identity: str, request: Request) -> Request:
         """Has a request ask for no older state than the client has seen."""
         body, seen = request.body or {}, self._seen.get(identity).index
-        if not seen or request.path not in TAKE_MIN_INDEX or body.get("as_of") is not None:
+        if not seen or request.path not in INDEX_FIELDS or body.get("as_of") is not None:
             return request
         index = max(seen, body.get("min_index") or 0)
-        return replace(request, body={**body, "min_index": index})
+        return replace(request, body={**body, INDEX_FIELDS[request.path]: index})

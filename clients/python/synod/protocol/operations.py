@@ -37,7 +37,7 @@ LOST = Reply("unknown", "the event is committed, and its reply got lost")
 # By the fields of answers.
 WARNINGS = {
     "stale_ms": ("stale", "the answer may be stale: the node has followed no leader for {} ms"),
-    "agent_behind": ("agent_behind", "the agent has not handled all events up to min_index"),
+    "agent_behind": ("agent_behind", "the agent has not handled all events that the client has seen"),
     "has_written": ("has_written", "the goal has failed, and what its transaction/1 had committed stays"),
 }
 

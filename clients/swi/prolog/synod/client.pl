@@ -241,7 +241,7 @@ warn_of(Answer, Told) :-
            ( nb_setarg(1, Told, [Code|Codes]), warn(Code, Message, Answer) )).
 
 warning(stale_ms, stale, "the answer may be stale: the node follows no leader").
-warning(agent_behind, agent_behind, "the agent has not handled all events up to min_index").
+warning(agent_behind, agent_behind, "the agent has not handled all events that the client has seen").
 warning(has_written, has_written, "the goal has failed, and what its transaction/1 had committed stays").
 
 warn(Code, Message, Details) :- print_message(warning, error(synod(Code, Message), Details)).

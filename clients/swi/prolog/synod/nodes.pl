@@ -72,11 +72,11 @@ saw(_, _).
 %   Has a request ask for no older state than was seen.
 
 not_older(Connection, Path, Body0, Body) :-
-    memberchk(Path, ['/v1/query', '/v1/facts', '/v1/transact']),
+    memberchk(Path-Field, ['/v1/query'-seen_index, '/v1/transact'-seen_index, '/v1/facts'-min_index]),
     is_dict(Body0), \+ get_dict(as_of, Body0, _),
     arg(1, Connection, URLs),
     identity(Connection, Identity),
     with_mutex(synod_nodes, seen(URLs, Identity, Index)),
     \+ ( get_dict(min_index, Body0, Own), Own >= Index ), !,
-    put_dict(min_index, Body0, Index, Body).
+    put_dict(Field, Body0, Index, Body).
 not_older(_, _, Body, Body).

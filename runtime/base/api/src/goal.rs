@@ -21,10 +21,13 @@ pub struct GoalRequest {
     /// The maximum number of answers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<u64>,
-    /// The index that the knowledge base must have reached first. The agent must also have handled the events up to it,
-    /// or [`GoalEvent::End`] says that it is behind.
+    /// The index that the knowledge base must have reached first. The agent must also have handled the events up to it.
     #[serde(default)]
     pub min_index: u64,
+    /// The newest index that the client has seen. As `min_index`, but if only the agent is behind it, the goal is solved,
+    /// and [`GoalEvent::End`] says so.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub seen_index: u64,
     /// For `query`: the index of the state to read, without writing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub as_of: Option<u64>,
@@ -77,7 +80,7 @@ pub enum GoalEvent {
         /// written what it has not seen.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         stale_ms: Option<u64>,
-        /// Whether the goal was solved before the agent had handled the events up to `min_index`.
+        /// Whether the goal was solved before the agent had handled the events up to `seen_index`.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         agent_behind: bool,
         /// Whether a query without an answer has committed writes all the same.
@@ -150,4 +153,8 @@ pub struct Answer {
     /// Likewise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub agent_behind: bool,
+}
+
+fn is_zero(index: &u64) -> bool {
+    *index == 0
 }

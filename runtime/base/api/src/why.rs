@@ -18,6 +18,9 @@ pub struct WhyRequest {
     /// As for a query.
     #[serde(default)]
     pub min_index: u64,
+    /// As for a query.
+    #[serde(default)]
+    pub seen_index: u64,
     /// The index of the state to read.
     pub as_of: Option<u64>,
     /// The maximum number of steps: 500 by default, at most 10,000.

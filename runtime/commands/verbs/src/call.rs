@@ -53,7 +53,7 @@ impl Call {
             agent: Some(self.agent),
             space: self.space.or(space.map(|space| space.name)),
             limit: self.limit,
-            min_index: last_index.as_ref().map_or(0, LastIndex::get),
+            seen_index: last_index.as_ref().map_or(0, LastIndex::get),
             bindings: self.args.into_bindings(),
             ..GoalRequest::default()
         };

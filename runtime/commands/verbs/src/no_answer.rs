@@ -19,12 +19,14 @@ pub(crate) async fn explain(global: &Global, client: &Client, asked: &GoalReques
     if !std::io::stderr().is_terminal() {
         return;
     }
-    let GoalRequest { goal, agent, space, min_index, as_of, bindings, act_as, .. } = asked.clone();
+    let GoalRequest { goal, agent, space, min_index, seen_index, as_of, bindings, act_as, .. } =
+        asked.clone();
     let request = WhyRequest {
         goal,
         agent,
         space,
         min_index,
+        seen_index,
         as_of,
         max_steps: None,
         bindings,

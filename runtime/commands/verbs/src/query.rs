@@ -90,7 +90,7 @@ impl Query {
             agent: self.agent,
             space: space.space,
             limit: self.limit,
-            min_index: if as_of.is_some() { 0 } else { last_index.get() },
+            seen_index: if as_of.is_some() { 0 } else { last_index.get() },
             as_of,
             read_only: self.read_only,
             bindings: self.args.into_bindings(),

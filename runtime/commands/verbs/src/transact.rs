@@ -112,7 +112,7 @@ impl Transact {
             agent: self.agent,
             space: space.space.clone(),
             // It follows the handlers of events that were broadcast on other nodes, too.
-            min_index: last_index.get().max(info.index),
+            seen_index: last_index.get().max(info.index),
             once: Some(once),
             bindings: self.args.into_bindings(),
             act_as,

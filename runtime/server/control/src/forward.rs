@@ -40,7 +40,7 @@ pub(super) struct Head {
 /// An agent, and the other members that have it. The one that runs it comes first.
 pub(super) struct Elsewhere {
     pub(super) agent: String,
-    space: Space,
+    pub(super) space: Space,
     places: Vec<Place>,
 }
 

@@ -28,6 +28,7 @@ use synod_capability::Role::{Admin, Ask, Read, Write};
 use synod_capability::{ApiError, JsonInSpace, QueryInSpace, Routes, names_space};
 use synod_core::export::MEDIA_TYPE;
 use synod_core::kb::Indicator;
+use synod_core::level::Level;
 use synod_goals::SolveKind;
 use synod_node::requests::followed::Followed;
 use synod_node::requests::{modules, sessions};
@@ -224,7 +225,11 @@ async fn solve(
         head.elsewhere(node, goal.agent.as_deref(), goal.space.as_deref(), Presence::Idle).await
     {
         goal.agent = Some(to.agent.clone());
-        // Other goals go as calls between agents do, which all releases have.
+        // A member with version 0.5.0 knows only `min_index`, and takes it for what `seen_index` is.
+        if to.space.level() < Level::FIFTH {
+            goal.min_index = goal.min_index.max(std::mem::take(&mut goal.seen_index));
+        }
+        // Other goals go as calls between agents do.
         if goal.step.is_none()
             && (goal.visitor.is_some() || goal.read_only)
             && let body = json!(GoalRequest { space: None, ..goal.clone() })

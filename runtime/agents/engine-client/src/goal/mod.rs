@@ -44,6 +44,8 @@ pub struct Goal {
     pub receipt: Option<Receipt>,
     /// Where it reports what it has read or was refused.
     pub reports: Reports,
+    /// The index up to which the agent must have handled events, or the goal fails.
+    pub min_index: u64,
     /// Receives whether the agent had events up to `at_least` left to handle.
     pub agent_behind: Arc<AtomicBool>,
     /// Receives whether it has committed something.
@@ -77,6 +79,7 @@ impl Goal {
             once: None,
             receipt: None,
             reports: Reports::default(),
+            min_index: 0,
             agent_behind: Arc::default(),
             has_written: Arc::default(),
             step: None,

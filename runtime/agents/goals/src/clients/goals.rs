@@ -4,6 +4,7 @@ use super::MAX_QUEUED_EVENTS;
 use super::choice::agent_for_goal;
 use super::choice::is_in;
 use crate::places::Examined;
+use crate::side::catch_up::not_handled;
 use crate::{acting, live};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,11 +15,11 @@ use synod_context::subscriptions::goal::Asked;
 use synod_context::{AgentHandle, Context};
 use synod_engine_client::goal::frames::answer_of;
 use synod_engine_client::goal::step::{Step, Steps};
-use synod_engine_client::goal::{Goal, SideEvent, context_of, scope_of};
-use synod_net::Rights;
+use synod_engine_client::goal::{Goal, GoalContext, SideEvent, context_of, scope_of};
+use synod_net::{Net, Rights};
 use synod_prolog::frame::{GoalKind, GoalText};
 use synod_remote::call as remote;
-use synod_remote::call::{RemoteGoal, locate};
+use synod_remote::call::{Location, RemoteGoal, locate};
 use synod_space::{LocalRead, Space};
 use tokio::sync::mpsc;
 
@@ -115,11 +116,33 @@ impl Goals {
         }
         let wants_terms = request.terms;
         let (space, mut goal) = (request.space.clone(), self.prepare(kind, request)?);
+        if goal.min_index > 0 && goal.context.as_of.is_none() {
+            self.check_handled(found.clone(), (&agent, space.clone()), &goal).await?;
+        }
         // Unless the client requests each answer, the goal goes on as soon as one is forwarded.
         let own_step = goal.step.is_none().then(|| Arc::clone(goal.step.insert(Arc::default())));
         let circumstances = Circumstances::of(&goal, None, wants_terms);
         let events = remote::solve(&self.context.peers, found, RemoteGoal { agent, space, goal });
         Ok(forward(events, own_step, circumstances, None))
+    }
+
+    /// Fails if an agent of another node is behind a goal's `min_index`. That node would only remark on it, and solve the goal
+    /// all the same, so it first gets one that runs nothing.
+    async fn check_handled(
+        &self,
+        found: (Arc<Net>, Vec<Location>),
+        (agent, space): (&str, Option<String>),
+        of: &Goal,
+    ) -> Result<(), ErrorBody> {
+        let context = GoalContext { at_least: of.min_index, ..of.context.clone() };
+        let goal = Goal::call(Goal::exports_term(), 1, context);
+        let is_behind = Arc::clone(&goal.agent_behind);
+        let probe = RemoteGoal { agent: agent.to_owned(), space, goal };
+        match remote::solve(&self.context.peers, found, probe).recv().await {
+            Some(SideEvent::Failed(why)) => Err(why),
+            _ if is_behind.load(Ordering::Relaxed) => Err(not_handled(agent, of.min_index)),
+            _ => Ok(()),
+        }
     }
 
     async fn solve_locally(
@@ -146,7 +169,7 @@ impl Goals {
         // A toplevel asks for each answer.
         let chunk = u32::from(step.is_some());
         let mut context = context_of(request.visitor);
-        context.at_least = request.min_index;
+        context.at_least = request.min_index.max(request.seen_index);
         context.as_of = request.as_of.filter(|_| kind == SolveKind::Query);
         context.is_read_only |= request.read_only;
         Ok(Goal {
@@ -157,6 +180,7 @@ impl Goals {
             text: GoalText::Text { text: request.goal },
             limit: request.limit,
             once: request.once,
+            min_index: request.min_index,
             step: step.map(Arc::new),
             ..Goal::call(Vec::new(), chunk, context)
         })

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 use synod_agent_core::filter::Filter;
+use synod_api::{Code, ErrorBody, error};
 use synod_context::agent::status::State;
 use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::apply::{Change, Effect};
@@ -54,6 +55,15 @@ pub(super) async fn wait(
     }
 }
 
+/// The error of a goal whose `min_index` the agent has not reached.
+pub(crate) fn not_handled(agent: &str, index: u64) -> ErrorBody {
+    let text = format!(
+        "the goal was not run, since {agent} has not handled all events up to index {index}: `synod status` says why. \
+         Try again, or leave out min_index to use the facts as they are"
+    );
+    error(Code::Behind, text)
+}
+
 /// The command line and pages name an index with every goal, so an agent that is stuck must not hold up each of them.
 async fn patience(agent: &AgentHandle, context: &Context) -> Duration {
     let AgentParts { status, space, .. } = &**agent;
@@ -75,7 +85,7 @@ async fn patience(agent: &AgentHandle, context: &Context) -> Duration {
 }
 
 /// Whether an event up to `index` is beyond the agent's cursor, which is known here even if another node runs it.
-async fn is_behind(agent: &AgentHandle, context: &Context, index: u64) -> bool {
+pub(super) async fn is_behind(agent: &AgentHandle, context: &Context, index: u64) -> bool {
     let AgentParts { status, space, definition, .. } = &**agent;
     let through = agent.partitions.through();
     let handled = status.handled_index().max(through.unwrap_or(0));

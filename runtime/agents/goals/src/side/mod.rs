@@ -3,7 +3,7 @@
 //!
 //! [`synod_agent_core::goals`] decides what becomes of a goal. `driver` and `runner` carry that out.
 
-mod catch_up;
+pub(crate) mod catch_up;
 mod commit;
 mod driver;
 mod engines;
@@ -100,6 +100,10 @@ async fn reach_index(
     }
     if goal.context.as_of.is_none() && !goal.context.tells_reads {
         let (present, is_behind) = catch_up::wait(agent, context, wanted).await;
+        if is_behind && catch_up::is_behind(&present, context, goal.min_index).await {
+            let why = catch_up::not_handled(&present.definition.name, goal.min_index);
+            return Err(Box::new(SideEvent::Failed(why)));
+        }
         goal.agent_behind.store(is_behind, Ordering::Relaxed);
         *agent = present;
     }

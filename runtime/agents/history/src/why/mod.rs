@@ -30,7 +30,9 @@ pub fn why(
     request: WhyRequest,
 ) -> BoxFuture<'_, Result<(Explanation, Space), ErrorBody>> {
     Box::pin(async move {
-        let WhyRequest { goal, agent, space, min_index, as_of, max_steps, visitor, .. } = request;
+        let WhyRequest {
+            goal, agent, space, min_index, seen_index, as_of, max_steps, visitor, ..
+        } = request;
         let kind = GoalKind::Why { max_steps: checked(max_steps)? };
         let (name, scope) = (agent.as_deref(), scope_of(visitor.as_ref()));
         let agent =
@@ -41,7 +43,8 @@ pub fn why(
             })?;
         acting::log(&agents.context, &agent, visitor.as_ref(), "why").await;
         let could_act = visitor.is_none();
-        let request = GoalRequest { goal, min_index, as_of, visitor, ..GoalRequest::default() };
+        let request =
+            GoalRequest { goal, min_index, seen_index, as_of, visitor, ..GoalRequest::default() };
         let mut explanation = explain(agents, &agent, kind, request).await?;
         if could_act && explanation.steps.iter().any(lacks_user) {
             explanation.notes.push("no user calls this goal: name one with --as USER".to_owned());

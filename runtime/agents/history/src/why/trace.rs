@@ -35,8 +35,8 @@ pub async fn trace(
         }
         let (triggers, later, logged, time) = Default::default();
         let kind = GoalKind::Trace { triggers, later, logged, time, max_steps, only };
-        let min_index = if as_of.is_some() { 0 } else { agent.space.feed().applied() };
-        let request = GoalRequest { goal, as_of, min_index, ..GoalRequest::default() };
+        let seen_index = if as_of.is_some() { 0 } else { agent.space.feed().applied() };
+        let request = GoalRequest { goal, as_of, seen_index, ..GoalRequest::default() };
         return Ok((explain(agents, &agent, kind, request).await?, agent.space.clone()));
     }
     let at = position(&at)?;

@@ -10,7 +10,7 @@ mod client;
 
 use crate::Peers;
 use crate::lookup;
-use crate::lookup::Location;
+pub use crate::lookup::Location;
 use crate::stream;
 pub use client::RemoteGoal;
 pub use client::only_observed;

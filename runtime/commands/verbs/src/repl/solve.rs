@@ -49,7 +49,7 @@ impl Goal<'_> {
         let request = GoalRequest {
             goal: self.goal.to_owned(),
             agent: Some(self.agent.to_owned()),
-            min_index: if self.as_of.is_some() { 0 } else { self.last_index.get() },
+            seen_index: if self.as_of.is_some() { 0 } else { self.last_index.get() },
             as_of: self.as_of,
             step: Some(id.clone()),
             ..GoalRequest::default()
