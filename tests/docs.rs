@@ -224,7 +224,7 @@ fn the_page_of_the_log_holds_its_grammar() {
 #[test]
 fn the_grammar_of_frames_says_what_a_frame_is() {
     let grammar = cddl::Grammar::parse(&read("udp-shim/frame.cddl"));
-    for (version, count) in [(1, 3), (2, 2), (3, 3), (4, 2)] {
+    for (version, count) in [(3, 3), (4, 2)] {
         let frame =
             fs::read(root().join(format!("udp-shim/tests/golden/frame-v{version}.cbor"))).unwrap();
         let mut items = Reader::new(&frame);

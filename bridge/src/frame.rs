@@ -9,12 +9,9 @@
 
 use std::ops::RangeInclusive;
 
-/// The versions of the protocol that this build speaks. Version 3 has no other messages than version 2: it says that the
-/// peer knows the commands `rewind` and `exchange` of a space's log. Version 4 says the same of transactions of several
-/// clients, and version 5 of agents that leave their cursors before events for which they have no clause.
-pub const VERSIONS: RangeInclusive<u16> = 1..=5;
-/// The first version that knows [`Kind::Duplicate`].
-const DUPLICATE_SINCE: u16 = 2;
+/// The versions of the protocol that this build speaks. Version 5 has the same messages as version 4. It says that the peer
+/// knows agents which leave their cursors before events for which they have no clause.
+pub const VERSIONS: RangeInclusive<u16> = 4..=5;
 
 const MAGIC: [u8; 4] = *b"SYNB";
 /// The size of a hello without additions.
@@ -53,11 +50,6 @@ impl Hello {
             return None;
         }
         Some((Self { versions: lowest..=highest, boot: u64::from_be_bytes(boot) }, addition))
-    }
-
-    /// Whether the sender understands [`Kind::Duplicate`].
-    pub(crate) fn supports_duplicate(&self) -> bool {
-        *self.versions.end() >= DUPLICATE_SINCE
     }
 
     pub(crate) fn common(&self, other: &Self) -> Option<u16> {

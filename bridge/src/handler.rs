@@ -113,7 +113,7 @@ impl Handler {
 
     fn on_open_failed(&mut self, error: StreamUpgradeError<SetupError>, purpose: Purpose) {
         match purpose {
-            // Guests, and nodes up to 0.3.0, know neither marks nor tracks.
+            // Guests know neither marks nor tracks.
             Purpose::Marks => {}
             Purpose::Track(track) => {
                 self.conn.out[Lane::Normal as usize].give_up(track);

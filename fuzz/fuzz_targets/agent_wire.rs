@@ -37,10 +37,10 @@ mod service {
             assert_eq!(again.encode(), request.encode());
         }
         if let Ok(event) = wire::decode(bytes) {
-            for message in wire::encode(&event, true) {
+            for message in wire::encode(&event) {
                 let again = wire::decode(&message).expect("an event");
                 assert_eq!(wire::is_last(&message), wire::is_last(bytes));
-                assert_eq!(wire::encode(&again, true), [message]);
+                assert_eq!(wire::encode(&again), [message]);
             }
         }
         if let Ok(request) = place_wire::decode(bytes) {

@@ -6,9 +6,7 @@ use libfuzzer_sys::fuzz_target;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 use synod_udp_shim::tunnel::segment::Beacon;
-use synod_udp_shim::tunnel::{
-    Arrival, FrameWriter, Groups, Tunnel, read_frame, without_loopback, without_ttl,
-};
+use synod_udp_shim::tunnel::{Arrival, FrameWriter, Groups, Tunnel, read_frame, without_loopback};
 
 /// The address at which the peer's host is reached.
 const REACHED: [u8; 4] = [10, 0, 0, 1];
@@ -23,7 +21,7 @@ fuzz_target!(|bytes: &[u8]| {
     let mut writer = FrameWriter::new(&frame.head);
     frame.datagrams.iter().for_each(|carried| writer.push(carried));
     let written = writer.into_vec();
-    assert!(written == bytes || without_ttl(&written).as_deref() == Ok(bytes));
+    assert_eq!(written, bytes);
 
     let ports = vec!["20005".parse().expect("ports")];
     let groups = Groups::new(vec![[239, 0, 0, 2].into(), GROUP.into()], ports).expect("groups");

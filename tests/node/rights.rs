@@ -254,7 +254,10 @@ fn what_else_a_node_gives_depends_on_who_asks() {
         stranger.run(["call", "vault", "stocked(new, X)"]).stdout == "X = 1.\n"
     });
     let remove = json!({"member": "zeta"});
-    alpha.post("/v1/spaces/members/remove?space=shop", &remove);
+    // Its promotion may still be under way.
+    wait_for("a free turn", || {
+        alpha.ask("POST", "/v1/spaces/members/remove?space=shop", &remove).unwrap().0 == 200
+    });
     let members = || alpha.get("/v1/spaces/members?space=shop")["members"].to_string();
     wait_for("the removal", || !members().contains("zeta"));
     let ran = stranger.run(["call", "vault", "stocked(new, X)"]);
@@ -284,7 +287,8 @@ fn call(peer: &Attacker, keys: &[[u8; 32]], agent: &str) -> String {
     w.uint(0).null().null().uint(0);
     let question = framed(w);
     let exchange = async {
-        let mut stream = peer.bridge.open(peer.targets[0], "synod/call/1").await.unwrap();
+        let mut stream = peer.bridge.open(peer.targets[0], "synod/call/5").await.unwrap();
+        assert_eq!(stream.read_u8().await.unwrap(), 1);
         stream.write_all(&question).await.unwrap();
         stream.flush().await.unwrap();
         let mut answer = vec![0; stream.read_u32().await.unwrap() as usize];
@@ -306,5 +310,5 @@ fn send(peer: &Attacker, keys: &[[u8; 32]], agent: &str) {
     let hello = framed(w);
     let mut w = Writer::new();
     w.array(4).uint(1).text(agent).text("raw").bytes(&Term::Integer(1).encode().unwrap());
-    assert!(peer.stream("synod/agent/1", &[hello, framed(w)].concat()).is_empty());
+    assert_eq!(peer.stream("synod/agent/2", &[hello, framed(w)].concat()), [1]);
 }

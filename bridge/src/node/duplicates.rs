@@ -7,7 +7,7 @@ use super::probe::{CHECK_INTERVAL, Probe};
 use super::refusals::Refusals;
 use super::{DISCONNECT_DELAY, Swarm, disconnect};
 use crate::conn::{Conn, ConnState, Peers};
-use crate::frame::{Hello, Kind, Lane};
+use crate::frame::{Kind, Lane};
 use crate::stats::Counters;
 use libp2p::swarm::ConnectionId;
 use libp2p::{Multiaddr, PeerId};
@@ -35,7 +35,6 @@ pub(super) struct Duplicates {
 #[derive(Debug)]
 struct Newcomer {
     conn: Arc<Conn>,
-    hello: Hello,
     /// The address of the first process.
     first: Multiaddr,
     /// Of the first process, which counts as dead if none could be sent.
@@ -68,10 +67,9 @@ impl Duplicates {
 
     /// Probes the first of two processes with one identity. Either it has ended, and its connection has yet to break,
     /// or a data folder was copied.
-    pub(super) fn probe_first(&mut self, first: &Conn, conn: &Arc<Conn>, hello: &Hello) {
+    pub(super) fn probe_first(&mut self, first: &Conn, conn: &Arc<Conn>) {
         self.newcomers.push(Newcomer {
             conn: Arc::clone(conn),
-            hello: hello.clone(),
             first: first.address.clone(),
             probe: Probe::send(first, PROBE_TIMEOUT),
         });
@@ -112,12 +110,9 @@ impl Duplicates {
         let conn = &newcomer.conn;
         refusals.report_same_identity(conn.peer, Some(conn.address.clone()));
         dialer.abandon(conn.id, "another process with its identity is connected");
-        if newcomer.hello.supports_duplicate() {
-            conn.set_state(ConnState::Rejected);
-            // If the queue is full, the connection ends without a reason.
-            let _ =
-                conn.send(Lane::Urgent, Kind::Duplicate, newcomer.first.to_string().into_bytes());
-        }
+        conn.set_state(ConnState::Rejected);
+        // If the queue is full, the connection ends without a reason.
+        let _ = conn.send(Lane::Urgent, Kind::Duplicate, newcomer.first.to_string().into_bytes());
         self.rejected.push((now + DISCONNECT_DELAY, conn.id));
     }
 }

@@ -319,7 +319,7 @@ impl Node {
         let others = self.peers.all_with(&conn.peer);
         let is_other = |other: &&Arc<Conn>| other.boot.load(Ordering::Acquire) != hello.boot;
         if let Some(first) = others.iter().find(is_other) {
-            return self.duplicates.probe_first(first, conn, hello);
+            return self.duplicates.probe_first(first, conn);
         }
         let address = conn.address.clone();
         if self.peers.add(Arc::clone(conn)) {

@@ -33,10 +33,10 @@ async fn another_version_is_refused_clearly_on_both_sides() {
     let mut newer = Node::start(&|config| config.versions = 6..=7);
     let address = older.address().await;
     let error = newer.bridge.connect(address).await.unwrap_err().to_string();
-    assert!(error.contains("versions 1 to 5") && error.contains("upgrade it"), "{error}");
-    assert_eq!(refusal(&mut newer).await, Refusal::Version { theirs: 1..=5, ours: 6..=7 });
+    assert!(error.contains("versions 4 to 5") && error.contains("upgrade it"), "{error}");
+    assert_eq!(refusal(&mut newer).await, Refusal::Version { theirs: 4..=5, ours: 6..=7 });
     let told = refusal(&mut older).await;
-    assert_eq!(told, Refusal::Version { theirs: 6..=7, ours: 1..=5 });
+    assert_eq!(told, Refusal::Version { theirs: 6..=7, ours: 4..=5 });
     assert!(told.to_string().contains("upgrade this node"), "{told}");
     assert!(older.bridge.connections().is_empty() && newer.bridge.connections().is_empty());
     let both = |count: fn(&synod_bridge::Stats) -> u64| {

@@ -6,24 +6,18 @@
 //! sequence) identifies a datagram of a node for ever; payloads are never compared. The parser accepts any bytes, and
 //! copies nothing.
 //!
-//! All datagrams of a frame are of one IP version. IPv6 frames have a version of their own, and are not sent to nodes
-//! that do not know it. The same holds for frames with each datagram's time-to-live: a node that does not know these
-//! gets them [without](without_ttl).
+//! All datagrams of a frame are of one IP version, which the version of the frame tells.
 
 use super::MAX_NAME_BYTES;
 use crate::join::MAX_DATAGRAM_BYTES;
 use ciborium_ll::{Decoder, Encoder, Header};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// The version of frames with IPv4 datagrams, or without datagrams.
-const IPV4: u8 = 1;
-/// The version of frames with IPv6 datagrams.
-const IPV6: u8 = 2;
-/// The versions of frames whose datagrams have a time-to-live.
-const IPV4_WITH_TTL: u8 = 3;
-const IPV6_WITH_TTL: u8 = 4;
-/// The port of mDNS, whose programs send with the greatest time-to-live, and may check that (RFC 6762, section 11).
-const MDNS: u16 = 5353;
+/// The version of frames without datagrams.
+const EMPTY: u8 = 1;
+/// The versions of frames with datagrams.
+const IPV4: u8 = 3;
+const IPV6: u8 = 4;
 /// Datagrams in a frame, at most.
 pub const MAX_FRAME_DATAGRAMS: usize = 512;
 /// A frame of this size is full.
@@ -60,7 +54,7 @@ pub struct Carried<'a> {
     pub to: SocketAddr,
     /// The payload, which may be empty.
     pub bytes: &'a [u8],
-    /// The time-to-live or hop limit that it was sent with. If its frame does not say, it is what is usual.
+    /// The time-to-live or hop limit that it was sent with.
     pub ttl: u8,
 }
 
@@ -77,7 +71,7 @@ pub struct Frame<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The frame has an unknown version.
-    #[error("unsupported frame version {0}: this node supports {IPV4} to {IPV6_WITH_TTL}")]
+    #[error("unsupported frame version {0}: this node supports {EMPTY}, {IPV4} and {IPV6}")]
     Version(u64),
     /// The bytes at this offset do not match the grammar.
     #[error("malformed frame at byte {0}")]
@@ -99,7 +93,6 @@ pub struct FrameWriter {
     datagrams: usize,
     /// The sequence number of the next datagram.
     next: u64,
-    has_ttl: bool,
 }
 
 impl FrameWriter {
@@ -107,25 +100,23 @@ impl FrameWriter {
     pub fn new(head: &Head<'_>) -> Self {
         let mut bytes = Vec::with_capacity(MAX_HEAD_BYTES);
         push(&mut bytes, Header::Array(Some(5)));
-        push(&mut bytes, Header::Positive(IPV4.into()));
+        push(&mut bytes, Header::Positive(EMPTY.into()));
         push_bytes(&mut bytes, &head.capturer.octets());
         push(&mut bytes, Header::Positive(head.boot));
         push(&mut bytes, Header::Text(Some(head.tunnel.len())));
         bytes.extend_from_slice(head.tunnel.as_bytes());
         push(&mut bytes, Header::Positive(head.sequence));
-        Self { bytes, datagrams: 0, next: head.sequence, has_ttl: true }
+        Self { bytes, datagrams: 0, next: head.sequence }
     }
 
     /// Appends a datagram.
     pub fn push(&mut self, carried: &Carried<'_>) {
-        push(&mut self.bytes, Header::Array(Some(3 + usize::from(self.has_ttl))));
+        push(&mut self.bytes, Header::Array(Some(4)));
         push_address(&mut self.bytes, carried.source);
         push_address(&mut self.bytes, carried.to);
         push_bytes(&mut self.bytes, carried.bytes);
-        if self.has_ttl {
-            push(&mut self.bytes, Header::Positive(carried.ttl.into()));
-        }
-        self.bytes[VERSION_AT] = self.version_of(carried);
+        push(&mut self.bytes, Header::Positive(carried.ttl.into()));
+        self.bytes[VERSION_AT] = version_of(carried);
         self.datagrams += 1;
         self.next = self.next.wrapping_add(1);
     }
@@ -133,7 +124,7 @@ impl FrameWriter {
     /// Whether a datagram with this number can be the next one, if the frame may have `most` bytes. The largest
     /// datagram fits into an empty frame if that is [`MAX_SINGLE_BYTES`].
     pub fn has_room(&self, sequence: u64, carried: &Carried<'_>, most: usize) -> bool {
-        let is_same_version = self.is_empty() || self.bytes[VERSION_AT] == self.version_of(carried);
+        let is_same_version = self.is_empty() || self.bytes[VERSION_AT] == version_of(carried);
         is_same_version
             && sequence == self.next
             && self.bytes.len() + MAX_WRAPPING_BYTES + carried.bytes.len() <= most
@@ -158,23 +149,10 @@ impl FrameWriter {
     pub fn into_vec(self) -> Vec<u8> {
         self.bytes
     }
-
-    fn version_of(&self, carried: &Carried<'_>) -> u8 {
-        match (self.has_ttl, carried.to.is_ipv6()) {
-            (false, false) => IPV4,
-            (false, true) => IPV6,
-            (true, false) => IPV4_WITH_TTL,
-            (true, true) => IPV6_WITH_TTL,
-        }
-    }
 }
 
-/// Encodes a frame for nodes that know only the versions without a time-to-live.
-pub fn without_ttl(bytes: &[u8]) -> Result<Vec<u8>, FrameError> {
-    let Frame { head, datagrams } = read_frame(bytes)?;
-    let mut writer = FrameWriter { has_ttl: false, ..FrameWriter::new(&head) };
-    datagrams.iter().for_each(|carried| writer.push(carried));
-    Ok(writer.into_vec())
+fn version_of(carried: &Carried<'_>) -> u8 {
+    if carried.to.is_ipv6() { IPV6 } else { IPV4 }
 }
 
 /// Splits a frame into frames of at most `most` bytes. A datagram that is too large for that gets a frame of its own.
@@ -201,15 +179,6 @@ impl Frame<'_> {
     }
 }
 
-/// The time-to-live that a datagram most likely had: that of mDNS, or the default of sockets.
-fn usual_ttl(source: SocketAddr, to: SocketAddr) -> u8 {
-    match to.ip().is_multicast() {
-        _ if source.port() == MDNS || to.port() == MDNS => u8::MAX,
-        true => 1,
-        false => 64,
-    }
-}
-
 /// Parses a frame.
 pub fn read_frame(bytes: &[u8]) -> Result<Frame<'_>, FrameError> {
     if bytes.len() > MAX_FRAME_BYTES {
@@ -218,13 +187,10 @@ pub fn read_frame(bytes: &[u8]) -> Result<Frame<'_>, FrameError> {
     let mut r = Reader { bytes, at: 0 };
     r.array(5)?;
     let version = r.uint()?;
-    let (has_ttl, is_ipv6) = match u8::try_from(version) {
-        Ok(IPV4) => (false, false),
-        Ok(IPV6) => (false, true),
-        Ok(IPV4_WITH_TTL) => (true, false),
-        Ok(IPV6_WITH_TTL) => (true, true),
-        _ => return Err(FrameError::Version(version)),
+    let Ok(version @ (EMPTY | IPV4 | IPV6)) = u8::try_from(version) else {
+        return Err(FrameError::Version(version));
     };
+    let is_ipv6 = version == IPV6;
     let capturer = Ipv4Addr::from(r.fixed::<4>()?);
     let boot = r.uint()?;
     let tunnel = r.text(MAX_NAME_BYTES)?;
@@ -234,15 +200,15 @@ pub fn read_frame(bytes: &[u8]) -> Result<Frame<'_>, FrameError> {
         if datagrams.len() == MAX_FRAME_DATAGRAMS {
             return Err(FrameError::TooMany { bound: MAX_FRAME_DATAGRAMS, of: "datagrams" });
         }
-        r.array(3 + usize::from(has_ttl))?;
+        r.array(4)?;
         let (source, to) = (r.address(is_ipv6)?, r.address(is_ipv6)?);
         let bytes = r.bytes(MAX_DATAGRAM_BYTES)?;
-        let ttl = if has_ttl { r.byte()? } else { usual_ttl(source, to) };
+        let ttl = r.byte()?;
         datagrams.push(Carried { source, to, bytes, ttl });
     }
     // The sequence number after the last datagram must not overflow.
     let last = sequence.checked_add(datagrams.len() as u64);
-    if last.is_none() || ((is_ipv6 || has_ttl) && datagrams.is_empty()) {
+    if last.is_none() || (version == EMPTY) != datagrams.is_empty() {
         return Err(FrameError::Malformed(r.at));
     }
     Ok(Frame { head: Head { capturer, boot, tunnel, sequence }, datagrams })

@@ -1,9 +1,7 @@
 use super::*;
 use proptest::prelude::*;
 
-/// Stored frames of all versions, which must remain readable.
-const GOLDEN: &[u8] = include_bytes!("../../tests/golden/frame-v1.cbor");
-const GOLDEN_IPV6: &[u8] = include_bytes!("../../tests/golden/frame-v2.cbor");
+/// Frames as the last release sends them.
 const GOLDEN_TTL: &[u8] = include_bytes!("../../tests/golden/frame-v3.cbor");
 const GOLDEN_IPV6_TTL: &[u8] = include_bytes!("../../tests/golden/frame-v4.cbor");
 
@@ -49,7 +47,6 @@ fn a_frame_is_the_kept_one_byte_for_byte() {
         },
     ];
     is_kept(GOLDEN_TTL, "frame-v3.cbor", &datagrams);
-    is_kept_without_ttl(GOLDEN, &datagrams, &[1, 64, 255]);
     let [source, other, group] = ["fe80::12:34ff:fe56:789a", "2001:db8::1", "ff02::fb"]
         .map(|ip| SocketAddr::new(ip.parse().unwrap(), 5353));
     let datagrams = [
@@ -57,18 +54,6 @@ fn a_frame_is_the_kept_one_byte_for_byte() {
         Carried { source: other, to: source, bytes: &long, ttl: 9 },
     ];
     is_kept(GOLDEN_IPV6_TTL, "frame-v4.cbor", &datagrams);
-    is_kept_without_ttl(GOLDEN_IPV6, &datagrams, &[255, 255]);
-}
-
-/// Checks what is sent to nodes of 0.2.0 and before, and which time-to-live their datagrams get.
-fn is_kept_without_ttl(golden: &[u8], datagrams: &[Carried<'_>], usual: &[u8]) {
-    let bytes = without_ttl(&write(&head("paxos"), datagrams)).unwrap();
-    assert!(bytes == golden, "the format of frames has changed: it needs a new version");
-    let datagrams = datagrams.iter().zip(usual).map(|(one, ttl)| Carried { ttl: *ttl, ..*one });
-    assert_eq!(
-        read_frame(golden),
-        Ok(Frame { head: head("paxos"), datagrams: datagrams.collect() })
-    );
 }
 
 fn is_kept(golden: &[u8], file: &str, datagrams: &[Carried<'_>]) {
@@ -135,12 +120,10 @@ fn what_the_grammar_does_not_say_is_refused() {
         Carried { source: at([1, 2, 3, 4], 5), to: at([239, 1, 1, 1], 6), bytes: b"x", ttl: 9 };
     let good = write(&head("t"), &[carried]);
     assert!(read_frame(&good).is_ok());
-    // A truncated frame is invalid, unless it ends after the head, as a stream's first frame does.
+    // A truncated frame is invalid, though the first frame of a stream has only a head.
     let greeting = write(&head("t"), &[]);
     assert_eq!(read_frame(&greeting).map(|frame| frame.datagrams), Ok(Vec::new()));
-    let cuts = |of: &[u8]| (0..of.len()).filter(|cut| read_frame(&of[..*cut]).is_ok()).collect();
-    let cuts: [Vec<usize>; 2] = [cuts(&without_ttl(&good).unwrap()), cuts(&good)];
-    assert_eq!(cuts, [vec![greeting.len()], vec![]], "that has version 1");
+    assert!((0..good.len()).all(|cut| read_frame(&good[..cut]).is_err()));
     assert!(read_frame(&[&good[..], &[0]].concat()).is_err(), "something else follows");
     // The version's number, encoded in two bytes.
     let long = [&good[..1], &[24, 1], &good[2..]].concat();
@@ -205,13 +188,13 @@ proptest! {
     }
 
     #[test]
-    fn a_frame_with_other_bytes_in_it_is_refused_or_reads_as_it_writes(version in 0..4_usize, at: prop::sample::Index, byte: u8) {
-        let mut bytes = [GOLDEN, GOLDEN_IPV6, GOLDEN_TTL, GOLDEN_IPV6_TTL][version].to_vec();
+    fn a_frame_with_other_bytes_in_it_is_refused_or_reads_as_it_writes(version in 0..2_usize, at: prop::sample::Index, byte: u8) {
+        let mut bytes = [GOLDEN_TTL, GOLDEN_IPV6_TTL][version].to_vec();
         let at = at.index(bytes.len());
         bytes[at] = byte;
         if let Ok(frame) = read_frame(&bytes) {
             let written = write(&frame.head, &frame.datagrams);
-            prop_assert!(written == bytes || without_ttl(&written) == Ok(bytes));
+            prop_assert_eq!(written, bytes);
         }
     }
 }

@@ -36,7 +36,7 @@ pub use dns::{needs_its_port, without_loopback};
 pub use flows::MAX_FLOWS;
 pub use frame::{
     Carried, Frame, FrameError, FrameWriter, Head, MAX_FRAME_BYTES, MAX_FRAME_DATAGRAMS,
-    MAX_SINGLE_BYTES, read_frame, split_frame, without_ttl,
+    MAX_SINGLE_BYTES, read_frame, split_frame,
 };
 pub use groups::{
     Family, GroupRange, Groups, GroupsError, MAX_DESTINATIONS, MAX_GROUPS, Ports, SUBNET_BROADCAST,

@@ -77,7 +77,7 @@ async fn changed_elsewhere(context: &Context, space: &Space, callee: &Callee) ->
         agent: callee.agent.clone(),
         stamp: callee.stamp,
     };
-    let mut stream = CallStream::new(net.open_to(&place, WATCH).await.ok()?, WATCH);
+    let mut stream = CallStream::new(net.open_to(&place, WATCH).await.ok()?);
     drop(net);
     with_timeout(stream.send(&[watch.encode()])).await.ok()?;
     stream.receive().await.ok().map(drop)

@@ -178,7 +178,7 @@ impl Context {
     pub fn new(node: String, executable: PathBuf, folder: PathBuf, goals: SharedGoals) -> Self {
         let (agents, is_stopping) = (Mutex::default(), watch::Sender::new(false));
         Self {
-            peers: Peers::new(node.clone()),
+            peers: Peers::default(),
             node,
             template: Arc::new(Template::new(executable)),
             folders: Folders(folder),

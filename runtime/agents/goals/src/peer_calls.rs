@@ -15,12 +15,11 @@ use synod_net::{Net, Rights};
 use synod_prolog::frame::{Caller, GoalKind};
 use synod_remote::call::with_timeout;
 use synod_remote::sources;
-use synod_remote::sources::{WATCH, Watch};
+use synod_remote::sources::Watch;
 use synod_remote::stream::{CallStream, Control, IDLE_TIMEOUT};
 use synod_remote::wire;
 use synod_remote::wire::{CallRequest, MAX_BYTES, Remark};
 use synod_space::Space;
-use synod_term::spelling;
 use tokio::time::timeout;
 
 /// The most keys of a predicate in the sources of a call that goes on, since these are sent again and again.
@@ -33,7 +32,7 @@ pub async fn serve_watch(
     peer: PeerId,
     stream: Stream,
 ) -> io::Result<()> {
-    let mut stream = CallStream::new(stream, WATCH);
+    let mut stream = CallStream::new(stream);
     let watch = Watch::decode(&with_timeout(stream.receive()).await?).map_err(io::Error::other)?;
     let Some(rights) = net.rights_of(peer, &watch.membership_proofs) else { return Ok(()) };
     let space = net.spaces().into_iter().find(|it| it.id() == watch.space && rights.cover(it));
@@ -52,15 +51,11 @@ pub async fn serve_calls(
     net: &Net,
     peer: PeerId,
     stream: Stream,
-    protocol: &str,
 ) -> io::Result<()> {
-    let mut stream = CallStream::new(stream, protocol);
+    let mut stream = CallStream::new(stream);
     let mut request = with_timeout(stream.receive()).await?;
     loop {
         serve_call(context, net, peer, &mut stream, &request).await?;
-        if !stream.is_lasting {
-            return Ok(());
-        }
         request = loop {
             match timeout(2 * IDLE_TIMEOUT, stream.receive()).await {
                 // About the goal that has ended meanwhile.
@@ -80,7 +75,7 @@ async fn serve_call(
     stream: &mut CallStream,
     request: &[u8],
 ) -> io::Result<()> {
-    let refusal = |body| wire::encode(&SideEvent::Failed(body), false);
+    let refusal = |body| wire::encode(&SideEvent::Failed(body));
     let request = CallRequest::decode(request).map_err(io::Error::other)?;
     let open = context.running_agent(&request.agent);
     let is_open = open.is_some_and(|agent| agent.status.is_open_to_anyone());
@@ -148,7 +143,7 @@ async fn serve_call(
             control = stream.controlled() => match control? {
                 Control::Stop => {
                     // Dropping the events ends the goal.
-                    return stream.send(&wire::encode(&SideEvent::stopped(), true)).await;
+                    return stream.send(&wire::encode(&SideEvent::stopped())).await;
                 }
                 Control::More if !is_open && !rights.cover(&agent.space) => {
                     let text = "the calling node is no longer a member of the agent's space";
@@ -166,18 +161,13 @@ async fn serve_call(
         if let SideEvent::End { stale_ms, .. } = &mut event {
             *stale_ms = read.as_ref().and_then(|read| read.stale_ms());
         }
-        if !stream.has_spellings {
-            normalize(&mut event);
-        }
-        let mut messages = wire::encode(&event, stream.is_lasting);
+        let mut messages = wire::encode(&event);
         if let Some(large) = messages.iter().position(|message| message.len() > MAX_BYTES) {
             messages.truncate(large);
             let text = format!("an answer exceeds the limit of {MAX_BYTES} bytes");
             messages.append(&mut refusal(error(Code::TooLarge, text)));
         }
-        if stream.is_lasting {
-            messages.splice(..0, new_remarks(&event));
-        }
+        messages.splice(..0, new_remarks(&event));
         // Without a timeout: the peer may take its time.
         stream.send(&messages).await?;
         if messages.last().is_some_and(|message| wire::is_last(message)) {
@@ -262,19 +252,5 @@ fn role_of(space: &Space, peer: &[u8]) -> &'static str {
         Some((_, member)) if member.part == MemberRole::Voter => "voter",
         Some(_) => "learner",
         None => "observer",
-    }
-}
-
-/// Drops the spellings of an event, for a peer that would refuse them.
-fn normalize(event: &mut SideEvent) {
-    match event {
-        SideEvent::Answers(answers) | SideEvent::End { answers, .. } => {
-            for answer in answers {
-                let values = answer.bindings.iter_mut().flat_map(|it| &mut it.term);
-                values.chain(&mut answer.term).for_each(spelling::normalize);
-            }
-        }
-        SideEvent::Threw { term, .. } => term.iter_mut().for_each(spelling::normalize),
-        SideEvent::Output(_) | SideEvent::More | SideEvent::Failed(_) => {}
     }
 }

@@ -1,9 +1,9 @@
 //! Calls and messages to the agents of other nodes.
 //!
-//! An agent may run on any member and move at any time, and members may run different releases. So a caller finds the callee
-//! in the directory, keeps that place until a call fails there, and speaks the newest protocol that both nodes know. Streams
-//! stay open for the next call. This is the side that asks, with the encodings of both sides; `synod-goals` answers. The
-//! caller passes the rights of whoever has asked, and gets no further than those reach.
+//! An agent may run on any member and move at any time. So a caller finds the callee in the directory, and keeps that place
+//! until a call fails there. Streams stay open for the next call. This is the side that asks, with the encodings of both
+//! sides; `synod-goals` answers. The caller passes the rights of whoever has asked, and gets no further than those
+//! reach.
 
 pub mod call;
 mod lookup;
@@ -22,9 +22,8 @@ use stream::IdleStreams;
 use synod_net::Net;
 
 /// What the agents of a node know of other nodes, and have open to them.
+#[derive(Default)]
 pub struct Peers {
-    /// The name of this node.
-    node: String,
     net: OnceLock<Weak<Net>>,
     /// Messages to agents of other nodes.
     pub outbox: Outbox,
@@ -35,12 +34,6 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Starts without a network. `node` is the name of this node.
-    pub fn new(node: String) -> Self {
-        let (net, outbox, call_streams, locations) = Default::default();
-        Self { node, net, outbox, call_streams, locations }
-    }
-
     /// Sets the network. A node takes part in only one.
     pub fn connect(&self, net: &Arc<Net>) {
         drop(self.net.set(Arc::downgrade(net)));

@@ -14,6 +14,7 @@ const MAX_KNOWN: usize = 1024;
 /// A node that runs an agent, and the agent's space.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Location {
+    /// The node.
     pub place: Place,
     /// `None` if the nodes share no space that has the agent.
     pub space: Option<[u8; 32]>,

@@ -10,7 +10,7 @@
 //! Before each is its length: four bytes, big-endian.
 
 use super::lookup::Location;
-use super::stream::open_newest;
+use super::stream::open_confirmed;
 use super::wire::MAX_MEMBERSHIP_PROOFS;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -20,13 +20,13 @@ use synod_bridge::{PeerId, Stream};
 use synod_net::framing::write_message;
 use synod_net::{Net, name};
 use synod_prolog::frame::MAX_SENT_BYTES;
+use synod_term::Term;
 use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
-use synod_term::{Term, spelling};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
-/// The protocols of the stream. Only by the newer one may terms have spellings.
-pub const SEND: [&str; 2] = ["synod/agent/2", "synod/agent/1"];
+/// The protocol of the stream.
+pub const SEND: &str = "synod/agent/2";
 /// Bytes of messages that may wait for a peer's agents of one space.
 const MAX_QUEUED_BYTES: u32 = 8 << 20;
 /// Messages that may wait for them.
@@ -89,7 +89,7 @@ async fn send_queued(
     location: Location,
     mut waiting: mpsc::Receiver<(Vec<u8>, OwnedSemaphorePermit)>,
 ) {
-    let mut stream: Option<(Stream, bool)> = None;
+    let mut stream: Option<Stream> = None;
     loop {
         let next = match timeout(IDLE_TIMEOUT, waiting.recv()).await {
             Ok(next) => next,
@@ -100,7 +100,7 @@ async fn send_queued(
                 waiting.recv().await
             }
         };
-        let Some((mut bytes, _room)) = next else { return };
+        let Some((bytes, _room)) = next else { return };
         let Some(net) = net.upgrade() else { return };
         // A broken stream is noticed at the next write. That message is sent again over a new one.
         for _ in 0..2 {
@@ -114,10 +114,7 @@ async fn send_queued(
                     Err(_) => break,
                 };
             }
-            let Some((open, has_spellings)) = &mut stream else { break };
-            if !*has_spellings && let Ok((to, from, term)) = decode_message(&bytes) {
-                bytes = encode_message(&to, &from, &spelling::normal(term));
-            }
+            let Some(open) = &mut stream else { break };
             match write_message(open, &bytes).await {
                 Ok(()) => break,
                 Err(_) => stream = None,
@@ -126,10 +123,9 @@ async fn send_queued(
     }
 }
 
-/// Returns a stream, and whether its peer knows spellings.
-async fn open_stream(net: &Net, location: &Location) -> Result<(Stream, bool), String> {
+async fn open_stream(net: &Net, location: &Location) -> Result<Stream, String> {
     let Location { place, space } = location;
-    let (mut stream, protocol) = open_newest(net, place, &SEND[..1], SEND[1]).await?;
+    let mut stream = open_confirmed(net, place, SEND).await?;
     // Only the membership proof for the agents' space, so that the messages reach no other.
     let mut membership_proofs = net.tokens_for(place.peer, |known| Some(known.id()) == *space);
     membership_proofs.truncate(MAX_MEMBERSHIP_PROOFS);
@@ -139,7 +135,7 @@ async fn open_stream(net: &Net, location: &Location) -> Result<(Stream, bool), S
         w.bytes(proof);
     }
     write_message(&mut stream, w.as_slice()).await.map_err(|e| e.to_string())?;
-    Ok((stream, protocol == SEND[0]))
+    Ok(stream)
 }
 
 /// Reads the first message of a stream: the sender's membership proofs for its spaces.

@@ -1,8 +1,6 @@
 //! The stream of a call, and idle ones for the next calls of the same peer.
 //!
-//! By the second version of the protocol a stream carries one goal after the other, so that a call costs no
-//! negotiation. By the first it carries one, and its end is that of the goal. The third adds spellings, and the
-//! fourth the whole context of a goal.
+//! A stream carries one goal after the other, so that a call costs no negotiation.
 
 use super::wire::MAX_BYTES;
 use bytes::{Buf, BytesMut};
@@ -16,9 +14,8 @@ use synod_net::{Net, Place};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
-/// The protocols of calls, the newest first.
-pub const CALLS: [&str; 5] =
-    ["synod/call/5", "synod/call/4", "synod/call/3", "synod/call/2", "synod/call/1"];
+/// The protocol of calls.
+pub const CALL: &str = "synod/call/5";
 /// How long a peer may take to send its request, or to receive one.
 pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long an idle stream is kept. A server waits for twice as long.
@@ -44,27 +41,12 @@ pub enum Control {
 pub struct CallStream {
     stream: Stream,
     received: BytesMut,
-    /// Whether it carries one goal after the other.
-    pub is_lasting: bool,
-    /// Whether its terms may have spellings.
-    pub has_spellings: bool,
-    /// Whether the peer keeps to the context of a goal, also in the calls that the goal makes.
-    pub(crate) has_context: bool,
-    /// Whether the peer can be told which values of a goal are secret.
-    pub(crate) has_secrets: bool,
 }
 
 impl CallStream {
-    /// Wraps a stream that was opened with one of the protocols for calls.
-    pub fn new(stream: Stream, protocol: &str) -> Self {
-        Self {
-            stream,
-            received: BytesMut::new(),
-            is_lasting: protocol != CALLS[4],
-            has_spellings: CALLS[..3].contains(&protocol),
-            has_context: CALLS[..2].contains(&protocol),
-            has_secrets: protocol == CALLS[0],
-        }
+    /// Wraps a stream that was opened for calls or for a watch.
+    pub fn new(stream: Stream) -> Self {
+        Self { stream, received: BytesMut::new() }
     }
 
     /// Sends messages in one go.
@@ -92,26 +74,12 @@ impl CallStream {
 
     /// Says something about the current goal.
     pub(crate) async fn control(&mut self, control: Control) -> io::Result<()> {
-        let byte = vec![control as u8];
-        if self.is_lasting {
-            return self.send(&[byte]).await;
-        }
-        self.stream.write_all(&byte).await?;
-        self.stream.flush().await
+        self.send(&[vec![control as u8]]).await
     }
 
     /// Receives what the client says about the current goal. Cancel safe.
     pub async fn controlled(&mut self) -> io::Result<Control> {
-        let byte = if self.is_lasting {
-            self.receive().await?.first().copied()
-        } else {
-            while self.received.is_empty() {
-                self.fill().await?;
-            }
-            Some(self.received.get_u8())
-        };
-        // The first version knows no other byte than that for more.
-        let is_stop = self.is_lasting && byte == Some(Control::Stop as u8);
+        let is_stop = self.receive().await?.first() == Some(&(Control::Stop as u8));
         Ok(if is_stop { Control::Stop } else { Control::More })
     }
 
@@ -132,21 +100,16 @@ impl CallStream {
     }
 }
 
-/// Opens a stream by the first of the newer protocols that the peer [confirms](confirm). The bridge opens a stream of any
-/// name, and a node that does not know the name closes it.
-pub(crate) async fn open_newest(
+/// Opens a stream whose protocol the peer [confirms](confirm). The bridge opens a stream of any name, and a node that does
+/// not know the name closes it.
+pub(crate) async fn open_confirmed(
     net: &Net,
     place: &Place,
-    newer: &[&'static str],
-    older: &'static str,
-) -> Result<(Stream, &'static str), String> {
-    for protocol in newer {
-        let mut stream = net.open_to(place, protocol).await?;
-        if stream.read_u8().await.is_ok() {
-            return Ok((stream, protocol));
-        }
-    }
-    Ok((net.open_to(place, older).await?, older))
+    protocol: &'static str,
+) -> Result<Stream, String> {
+    let mut stream = net.open_to(place, protocol).await?;
+    stream.read_u8().await.map_err(|e| format!("it has not confirmed {protocol}: {e}"))?;
+    Ok(stream)
 }
 
 /// Tells the peer by one byte that this node knows the protocol of its stream.
@@ -184,16 +147,13 @@ impl IdleStreams {
                 return Ok(stream);
             }
         }
-        let opened = timeout(PEER_TIMEOUT, open_newest(net, place, &CALLS[..3], CALLS[3])).await;
-        let (stream, protocol) = opened.map_err(|_| "the connection timed out".to_owned())??;
-        Ok(CallStream::new(stream, protocol))
+        let opened = timeout(PEER_TIMEOUT, open_confirmed(net, place, CALL)).await;
+        let stream = opened.map_err(|_| "the connection timed out".to_owned())??;
+        Ok(CallStream::new(stream))
     }
 
     /// Keeps a stream whose goal has ended.
     pub(crate) fn keep(self: &Arc<Self>, peer: PeerId, stream: CallStream) {
-        if !stream.is_lasting {
-            return;
-        }
         let mut all = self.lock();
         // An entry lasts as long as the task that drops its streams.
         let is_first = !all.contains_key(&peer);
@@ -224,9 +184,6 @@ impl IdleStreams {
 
     /// Ends the goal of a stream whose client is gone.
     pub(crate) fn stop(self: &Arc<Self>, peer: PeerId, mut stream: CallStream) {
-        if !stream.is_lasting {
-            return;
-        }
         let all = Arc::clone(self);
         tokio::spawn(async move {
             let ended = async {

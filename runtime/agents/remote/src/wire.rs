@@ -8,7 +8,7 @@
 //!   once   = [session, seq, acked]
 //!   limits = [is_visitor, is_for_agent, ? is_for_rebuild, ? (is_read_only, tells_reads)]
 //!            only if one is true; a node that does not know them refuses the goal
-//!   secrets = bstr                          a list of the secret arguments, each arg(Name, Arity, N); of the fifth version
+//!   secrets = bstr                          a list of the secret arguments, each arg(Name, Arity, N)
 //! event    = [0, text, [* [name, text, bstr / null]], [* residual], bstr / null]      an answer
 //!          / [1, bstr]                             output of the goal
 //!          / [2]                                   the goal waits; any byte requests more answers
@@ -22,12 +22,10 @@
 //! control  = h'01' more answers / h'02' no more   from the client, while its goal is solved
 //! ```
 //!
-//! The caller is the agent that calls. By the first version of the protocol it is left out, a stream carries one goal,
-//! there is no event 6 and no remark, and the control is the byte alone. Before each other message is its length: four bytes,
-//! big-endian. The membership proofs show which spaces the sender is in. The agent is in one of these, and so are those that
-//! the goal calls and sends to.
+//! The caller is the agent that calls. Before each message is its length: four bytes, big-endian. The membership proofs show
+//! which spaces the sender is in. The agent is in one of these, and so are those that the goal calls and sends to.
 //!
-//! Parts of proofs, the last two limits and the sources are of the fourth version. The only answer for a part has an encoded
+//! The only answer for a part of a proof has an encoded
 //! [`Explanation`](synod_prolog::frame::Explanation) as its term.
 
 use synod_api::{Code, ErrorBody, Once, error};
@@ -70,7 +68,7 @@ pub struct CallRequest {
     pub once: Option<Once>,
     /// Within how many calls of other agents it is made.
     pub depth: u32,
-    /// The agent that calls; empty if it is a client, or the peer speaks the first version.
+    /// The agent that calls; empty if it is a client.
     pub caller: String,
     /// Whether a client with a token has written the goal.
     pub is_visitor: bool,
@@ -164,7 +162,7 @@ impl CallRequest {
         w.into_vec()
     }
 
-    /// Reads a request of any version of the protocol.
+    /// Reads a request.
     pub fn decode(bytes: &[u8]) -> Result<Self, Error> {
         let mut r = Reader::new(bytes);
         let len = r.array()?;
@@ -243,12 +241,12 @@ fn read_kind(r: &mut Reader<'_>) -> Result<GoalKind, Error> {
     }
 }
 
-/// Encodes an event. Many answers are several messages. With `gathers`, one message may have several answers.
-pub fn encode(event: &SideEvent, gathers: bool) -> Vec<Vec<u8>> {
+/// Encodes an event. Many answers are several messages.
+pub fn encode(event: &SideEvent) -> Vec<Vec<u8>> {
     match event {
-        SideEvent::Answers(answers) => encode_answers(answers, gathers),
+        SideEvent::Answers(answers) => encode_answers(answers),
         SideEvent::End { answers, .. } => {
-            let mut messages = encode_answers(answers, gathers);
+            let mut messages = encode_answers(answers);
             messages.push(encode_one(event));
             messages
         }
@@ -256,16 +254,13 @@ pub fn encode(event: &SideEvent, gathers: bool) -> Vec<Vec<u8>> {
     }
 }
 
-fn encode_answers(answers: &[Answer], gathers: bool) -> Vec<Vec<u8>> {
+fn encode_answers(answers: &[Answer]) -> Vec<Vec<u8>> {
     let mut messages = Vec::new();
-    if !gathers || answers.len() == 1 {
-        for answer in answers {
-            let mut w = Writer::new();
-            w.array(5).uint(0);
-            write_answer(&mut w, answer);
-            messages.push(w.into_vec());
-        }
-        return messages;
+    if let [answer] = answers {
+        let mut w = Writer::new();
+        w.array(5).uint(0);
+        write_answer(&mut w, answer);
+        return vec![w.into_vec()];
     }
     let (mut encoded, mut count) = (Writer::new(), 0);
     for (n, answer) in answers.iter().enumerate() {
@@ -486,8 +481,7 @@ mod tests {
     #[test]
     fn questions_and_events_have_these_bytes() {
         let asked = request(GoalText::Text { text: "p(X)".into() }).encode();
-        let sent =
-            events().iter().map(|event| hex(&encode(event, true).concat())).collect::<Vec<_>>();
+        let sent = events().iter().map(|event| hex(&encode(event).concat())).collect::<Vec<_>>();
         assert_eq!((hex(&asked).as_str(), sent.join(" ").as_str()), GOLDEN);
     }
 
@@ -529,7 +523,7 @@ mod tests {
             }
         }
         for event in events() {
-            let bytes = encode(&event, true).concat();
+            let bytes = encode(&event).concat();
             assert_eq!(format!("{:?}", decode(&bytes).unwrap()), format!("{event:?}"));
             assert!((0..bytes.len()).all(|cut| decode(&bytes[..cut]).is_err()));
             assert!(decode(&[bytes, vec![0]].concat()).is_err());
@@ -539,13 +533,13 @@ mod tests {
     #[test]
     fn a_code_that_is_not_known_here_stands_for_a_failure() {
         let news = ErrorBody { code: Code::Other("news".into()), ..error(Code::Busy, "later") };
-        let bytes = encode(&SideEvent::Failed(news), true).concat();
+        let bytes = encode(&SideEvent::Failed(news)).concat();
         let SideEvent::Failed(body) = decode(&bytes).unwrap() else { panic!("{bytes:?}") };
         assert_eq!((body.code, &*body.message), (Code::Engine, "later"));
     }
 
     #[test]
-    fn many_answers_are_few_messages_unless_the_peer_is_old() {
+    fn many_answers_are_few_messages() {
         let answer = |n: usize| Answer {
             text: format!("{n}{}", "x".repeat(1000)),
             bindings: Vec::new(),
@@ -560,14 +554,13 @@ mod tests {
             });
             answers.map(|answer| answer.text).collect()
         };
-        let (few, many) = (encode(&all, true), encode(&all, false));
-        assert_eq!((few.len(), many.len()), (4, 200));
-        assert_eq!(texts(&few), texts(&many));
-        assert_eq!(texts(&few).len(), 200);
+        let few = encode(&all);
+        assert_eq!(few.len(), 4);
+        assert_eq!(texts(&few), Vec::from_iter((0..200).map(|n| answer(n).text)));
         assert!(
             events()
                 .iter()
-                .flat_map(|event| encode(event, true))
+                .flat_map(encode)
                 .map(|m| is_last(&m))
                 .eq([false, false, false, true, true, true])
         );

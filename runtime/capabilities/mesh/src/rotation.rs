@@ -35,8 +35,6 @@ const VALID: Duration = Duration::from_secs(7 * 24 * 3600);
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Keys that a node keeps.
 const MAX_SECRETS: usize = 8;
-/// Later keys that a member of 0.2.0 is asked for, which gives them only by their numbers.
-const MAX_GUESSED: u64 = 1024;
 
 /// What one member sends, and what the other answers.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -374,8 +372,7 @@ pub(crate) async fn ask_later(
     peer: PeerId,
     known: u64,
 ) -> io::Result<Secrets> {
-    let wanted = (1..=MAX_GUESSED).map(|n| known.saturating_add(n)).collect();
-    let answer = ask(net, of, peer, Keys { wanted, after: Some(known), ..Keys::default() }).await?;
+    let answer = ask(net, of, peer, Keys { after: Some(known), ..Keys::default() }).await?;
     Ok(later(&read_keys(&answer.keys), known))
 }
 

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use synod_api::histogram::Histogram;
 use synod_bridge::PeerId;
 use synod_net::{Net, Place};
-use synod_udp_shim::tunnel::{FrameWriter, Head, without_ttl};
+use synod_udp_shim::tunnel::{FrameWriter, Head};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
@@ -64,8 +64,6 @@ struct Queue {
     is_used: AtomicBool,
     /// Whether that answer was late. It outlasts the stream, since the next one opens on a path that loses data, too.
     is_stalled: AtomicBool,
-    /// Whether the peer knows frames with a time-to-live.
-    knows_ttl: AtomicBool,
     /// When the peer has last sent [`EXCLUDED`].
     excluded: Mutex<Option<Instant>>,
     /// Dropped datagrams that are not yet counted by the tunnel.
@@ -123,16 +121,6 @@ impl Link {
             self.queue.dropped.fetch_add(oldest.datagrams, Ordering::Relaxed);
         }
         self.pass_on(waiting);
-    }
-
-    /// Sets whether the peer's record says that it [knows frames with a time-to-live](super::transport::TTL).
-    pub(super) fn set_knows_ttl(&self, knows_ttl: bool) {
-        self.queue.knows_ttl.store(knows_ttl, Ordering::Relaxed);
-    }
-
-    /// Whether the peer does not, like nodes of 0.2.0 and before.
-    pub(super) fn is_old(&self) -> bool {
-        !self.queue.knows_ttl.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -270,13 +258,7 @@ async fn write_to(
             while bytes.len() < WRITE_BYTES
                 && let Some(frame) = queue.pop()
             {
-                // Only now, since the peer may have restarted as another version while the frame waited.
-                match queue.knows_ttl.load(Ordering::Relaxed) {
-                    true => append(&mut bytes, &frame.bytes)?,
-                    false => {
-                        append(&mut bytes, &without_ttl(&frame.bytes).map_err(io::Error::other)?)?
-                    }
-                }
+                append(&mut bytes, &frame.bytes)?;
                 written.push((frame.at, frame.datagrams));
             }
             if bytes.is_empty() {
@@ -315,37 +297,10 @@ fn append(to: &mut Vec<u8>, frame: &[u8]) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_udp_shim::tunnel::Carried;
-
-    #[tokio::test]
-    async fn a_peer_gets_frames_of_the_version_that_it_knows() {
-        let head = Head { capturer: [127, 64, 0, 1].into(), boot: 1, tunnel: "t", sequence: 0 };
-        let (source, to) = ("10.0.0.1:5".parse().unwrap(), "239.0.0.2:6".parse().unwrap());
-        let mut writer = FrameWriter::new(&head);
-        writer.push(&Carried { source, to, bytes: b"x", ttl: 7 });
-        let bytes = Bytes::from(writer.into_vec());
-        for (knows_ttl, version) in [(false, 1), (true, 3)] {
-            let queue = Queue { knows_ttl: knows_ttl.into(), ..Queue::default() };
-            let at = Instant::now() + Duration::from_secs(3600);
-            let frame = Queued { bytes: bytes.clone(), datagrams: 1, at };
-            *queue.waiting.lock() =
-                Waiting { frames: [frame].into(), bytes: bytes.len(), ..Waiting::default() };
-            let ((stream, mut peer), latency) =
-                (tokio::io::duplex(1024), crate::latency::latency());
-            // Two lengths, the head of an array, and the version.
-            let mut start = [0; 10];
-            tokio::select! {
-                ended = write_to(stream, &queue, &latency, b"") => panic!("{ended:?}"),
-                read = peer.read_exact(&mut start) => assert!(read.is_ok()),
-            }
-            assert_eq!(start[9], version);
-        }
-    }
 
     #[tokio::test]
     async fn what_is_written_is_counted_while_more_waits() {
         let (queue, latency) = (Queue::default(), crate::latency::latency());
-        queue.knows_ttl.store(true, Ordering::Relaxed);
         // These do not grow too old, however slowly the test runs.
         let at = Instant::now() + Duration::from_secs(3600);
         let frame = Queued { bytes: vec![0; WRITE_BYTES].into(), datagrams: 1, at };

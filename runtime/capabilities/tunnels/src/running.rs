@@ -32,7 +32,7 @@ use synod_udp_shim::network::{Captured, Foreign, Injector};
 use synod_udp_shim::tunnel::segment::{Beacon, Segment};
 use synod_udp_shim::tunnel::{
     Answer, Arrival, Carried, Frame, FrameWriter, Head, Ports, Reason, StandIn, Tunnel,
-    TunnelCounters, needs_its_port, virtual_address, without_loopback, without_ttl,
+    TunnelCounters, needs_its_port, virtual_address, without_loopback,
 };
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -435,7 +435,7 @@ impl Shared {
             all.values().filter(|link| accepts(link)).partition(|link| is_near(link));
         // The frame, and whether its datagrams are on the segment.
         let mut writer: Option<(FrameWriter, bool)> = None;
-        let ways = self.ways(&near, &far);
+        let ways = self.topic.ways(far.iter().any(|link| !link.is_open()));
         let max_bytes = ways.max_frame_bytes();
         let mut lost = 0;
         let mut send = |writer: Option<(FrameWriter, bool)>| {
@@ -443,10 +443,7 @@ impl Shared {
             let datagrams = writer.len() as u64;
             let bytes = writer.into_vec();
             if ways.gossip {
-                // Gossip passes through all peers, so it has the version that all of them know.
-                let is_any_old = all.values().any(Link::is_old);
-                let plain = is_any_old.then(|| without_ttl(&bytes).ok()).flatten();
-                match self.topic.publish(is_ipv6, plain.as_ref().unwrap_or(&bytes)) {
+                match self.topic.publish(is_ipv6, &bytes) {
                     Ok(()) => self.latency.add(at.elapsed(), datagrams),
                     Err(_) => lost += datagrams,
                 }

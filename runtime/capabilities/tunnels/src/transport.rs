@@ -23,7 +23,7 @@ const SETTLING_TIME: Duration = Duration::from_secs(15);
 const PREFIXES: [&str; 2] = ["synod/tunnel/1/", "synod/tunnel/2/"];
 /// An item in the list of a node's tunnels that says that it accepts frames with IPv6. It is not a valid tunnel name.
 pub(crate) const IPV6: &str = "/ipv6";
-/// Another such item: the node accepts frames with a time-to-live.
+/// Another such item: the node accepts frames with a time-to-live. Without it, a node of 0.5.0 sends none.
 pub(crate) const TTL: &str = "/ttl";
 /// And another: the node knows frames by UDP.
 pub(crate) const UDP: &str = "/udp";

@@ -81,11 +81,7 @@ use vouchers::Vouchers;
 const DEFAULT_LISTEN: [&str; 2] = ["/ip4/0.0.0.0/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"];
 /// What the names of agents' topics begin with, which separates them from other gossip. Guests take part in these.
 pub const AGENT_TOPICS: &str = "synod/agents/1/";
-/// The version of the protocol from which on peers know the commands `rewind` and `exchange`.
-pub const HISTORY_SINCE: u16 = 3;
-/// The version from which on they know transactions of several clients.
-pub const CLIENTS_SINCE: u16 = 4;
-/// The version from which on they wait for no agent that has no clause for an event.
+/// The version of the protocol from which on peers wait for no agent that has no clause for an event.
 pub const FILTERS_SINCE: u16 = 5;
 
 /// The network options of a node.
@@ -376,7 +372,7 @@ impl Net {
         self.bridge().is_some_and(|bridge| bridge.free(peer, synod_bridge::Lane::Urgent).is_some())
     }
 
-    /// Whether a connected peer speaks this version of the protocol, such as [`HISTORY_SINCE`].
+    /// Whether a connected peer speaks this version of the protocol, such as [`FILTERS_SINCE`].
     pub fn speaks(&self, peer: &[u8], version: u16) -> bool {
         let Ok(peer) = PeerId::from_bytes(peer) else { return false };
         let connections = self.bridge().map(|bridge| bridge.connections()).unwrap_or_default();

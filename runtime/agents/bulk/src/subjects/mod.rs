@@ -19,7 +19,6 @@ use synod_programs::definition::Definition;
 use synod_programs::{LoadError, Loaded};
 use synod_prolog::frame;
 use synod_remote::Peers;
-use synod_remote::releases::check_members;
 use synod_space::{Committed, NotProposed, Space, commit_draft};
 use synod_term::Term;
 use tokio::time::sleep;
@@ -71,9 +70,6 @@ pub fn declare_subjects<'a>(
                 return Ok(!new.is_empty());
             }
             if !space.subjects().has_keys() {
-                if !space.subjects().awaits_keys() {
-                    check_members(peers, space).map_err(|e| LoadError::NotClaimed(e.message))?;
-                }
                 keys::create(peers, space, Holders::All).await.map_err(LoadError::NotClaimed)?;
             }
             if !space.subjects().has_keys() {

@@ -66,7 +66,7 @@ pub fn reason_of(thrown: &[u8]) -> Option<Reason> {
     let thrown = Term::decode(thrown).ok()?;
     let formal =
         thrown.parts().next().filter(|it| it.predicate() == Some(("permission_error", 3)))?;
-    let reasons = ["read_only", "outside_transaction", "agent_of_other_node"].map(Term::atom);
+    let reasons = ["read_only", "outside_transaction"].map(Term::atom);
     formal.parts().any(|it| reasons.contains(it)).then_some(Reason::WouldWrite)
 }
 

@@ -26,7 +26,7 @@ pub(super) async fn all_of(
     });
     let (mut found, earlier) = look.await.unwrap_or_default();
     if found.is_none() {
-        // The callee may be in another space, or on a node up to 0.3.0.
+        // The callee may be in another space.
         let told = gather::exports(context, engine, agent, callee.clone()).await;
         let text =
             |it: &Term| Some(format!("{}/{}", argument(it, 0)?.predicate()?.0, argument(it, 1)?));

@@ -8,15 +8,13 @@ use std::ops::Range;
 use std::time::Instant;
 use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
+use synod_context::AgentHandle;
 use synod_context::begun::{Begun, log_time};
-use synod_context::{AgentHandle, Context};
 use synod_core::apply::Change;
 use synod_core::command::{Claim, Mode};
 use synod_core::kb::Position;
-use synod_core::level::Level;
 use synod_programs::LoadError;
 use synod_programs::deployment::Seen;
-use synod_remote::releases::check_members;
 use synod_space::Space;
 use synod_store::past::{At, PastError};
 
@@ -50,7 +48,6 @@ impl FirstEvents {
     /// Moves the cursor of the claim back if there are such events. Returns the cursor.
     pub async fn include(
         self,
-        context: &Context,
         handle: &AgentHandle,
         (epoch, cursor): (u64, Position),
     ) -> Result<Position, LoadError> {
@@ -64,17 +61,6 @@ impl FirstEvents {
             }
         }
         if !is_missed(first) {
-            return Ok(cursor);
-        }
-        // Version 0.1.0 would refuse the command that the other members apply.
-        if space.level() == Level::FIRST
-            && let Err(why) = check_members(&context.peers, space)
-        {
-            let text = format!(
-                "the agent begins at index {}, without the events sent while it started: {}",
-                cursor.index, why.message
-            );
-            handle.log.line("warning", &text);
             return Ok(cursor);
         }
         rewind(space, &self.agent, epoch, (cursor, first)).await?;

@@ -23,8 +23,7 @@ use synod_api::{Code, ErrorBody, error};
 use synod_context::goals::Client;
 use synod_context::{AgentHandle, Context};
 use synod_engine_client::goal::{Goal, SideEvent};
-use synod_net::{CLIENTS_SINCE, Rights};
-use synod_remote::releases::all_speak;
+use synod_net::Rights;
 use synod_space::{Reading, Space};
 use tokio::sync::{mpsc, oneshot};
 
@@ -64,8 +63,7 @@ async fn attend(
             return drop(events.send(*last).await);
         }
     };
-    let (asked, (watched, closed)) =
-        (described(&context, &agent, &goal, label), oneshot::channel());
+    let (asked, (watched, closed)) = (described(&goal, label), oneshot::channel());
     let client = Client { since, agent, goal, call, events: events.clone(), _watched: watched };
     let id = driver::submit(&context, client, asked);
     tokio::select! {
@@ -125,16 +123,10 @@ fn why_behind(space: &Space) -> String {
 }
 
 /// Returns a goal as the state machine knows it.
-fn described(
-    context: &Context,
-    agent: &AgentHandle,
-    goal: &Goal,
-    label: Option<String>,
-) -> goals::Goal<Rights> {
+fn described(goal: &Goal, label: Option<String>) -> goals::Goal<Rights> {
     let once = goal.transaction_number();
-    // An earlier release refuses transactions of several clients, and a number without a session would fail its whole group.
-    let commits_alone = once.is_some()
-        && (label.is_none() || !all_speak(&context.peers, &agent.space, CLIENTS_SINCE));
+    // A number without a session would fail its whole group.
+    let commits_alone = once.is_some() && label.is_none();
     goals::Goal {
         kind: goal.kind.clone(),
         text: goal.text.clone(),

@@ -54,7 +54,6 @@ use synod_programs::deployment::Seen;
 use synod_programs::rebuilder::check_no_other_rebuild;
 use synod_programs::warning;
 use synod_prolog::frame::Role;
-use synod_remote::releases::check_members;
 use synod_space::{Committed, Space};
 use synod_supervisor::Agents;
 use synod_supervisor::lifecycle::info::info;
@@ -70,7 +69,6 @@ pub fn begin<'a>(
 ) -> BoxFuture<'a, Result<AgentInfo, ErrorBody>> {
     Box::pin(async move {
         let agent = rebuildable(agents, name).await?;
-        check_members(&agents.context.peers, &agent.space)?;
         finish(agents, &agent.space, name).await?;
         if rebuild_of(&agents.context, name).is_some() {
             let text = format!(

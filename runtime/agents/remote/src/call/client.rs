@@ -4,7 +4,7 @@ use super::with_timeout;
 use crate::Peers;
 use crate::lookup;
 use crate::lookup::Location;
-use crate::stream::{CallStream, Control, IdleStreams};
+use crate::stream::{Control, IdleStreams};
 use crate::{sources, wire};
 use std::io;
 use std::sync::Arc;
@@ -12,8 +12,7 @@ use std::sync::atomic::Ordering;
 use synod_api::{Code, ErrorBody, Once, error};
 use synod_engine_client::goal::{Goal, GoalContext, SideEvent};
 use synod_net::{Net, Place};
-use synod_programs::errors::refused_call;
-use synod_prolog::frame::{Caller, GoalKind, GoalText};
+use synod_prolog::frame::{Caller, GoalKind};
 use synod_space::Space;
 use tokio::sync::mpsc;
 use wire::{CallRequest, Remark};
@@ -32,27 +31,6 @@ pub struct RemoteGoal {
 }
 
 impl RemoteGoal {
-    /// Whether a node up to 0.3.0 would let the goal write, or let its calls leave the past. Such a node keeps a rebuild's
-    /// calls from writing, and solves a client's own goal about the past as it always has.
-    fn needs_context(&self) -> bool {
-        let Goal { context, reports, kind, .. } = &self.goal;
-        context.is_read_only && reports.rebuild.is_none()
-            || context.as_of.is_some() && context.depth > 0
-            || matches!(kind, GoalKind::Part { .. })
-    }
-
-    /// Returns the last event of such a goal for such a node.
-    fn too_old(&self, node: &str) -> SideEvent {
-        self.goal.reports.reads.iter().for_each(|it| it.poll());
-        let agent = &self.agent;
-        let why = format!(
-            "{agent} runs on node {node}, whose release cannot keep a call read-only or in the past: upgrade that \
-             node, or run a standby of {agent} beside the caller"
-        );
-        let error = refused_call("agent_of_other_node", agent, &why);
-        SideEvent::Threw { text: error.to_string(), term: error.encode().ok() }
-    }
-
     fn note(&self, remark: Remark) {
         match (remark, &self.goal.reports.rebuild) {
             (Remark::AgentBehind, _) => self.goal.agent_behind.store(true, Ordering::Relaxed),
@@ -75,7 +53,7 @@ pub fn solve(
     tokio::spawn(async move {
         let call = Call { net: &net, streams: &streams, remote: &remote, events: &events };
         let mut solved = call.solve_at_first(&locations).await;
-        if let Err(Failed::NotBegun(_) | Failed::TooOld(_)) = solved {
+        if let Err(Failed::NotBegun(_)) = solved {
             // It may have moved since it was found.
             known.forget(&remote.agent);
             let (agent, space) = (&remote.agent, remote.space.as_deref());
@@ -86,7 +64,6 @@ pub fn solve(
         }
         let last = match solved {
             Ok(()) => return,
-            Err(Failed::TooOld(node)) => remote.too_old(&node),
             Err(Failed::NotBegun(why) | Failed::Interrupted { why, .. } | Failed::Ended(why)) => {
                 SideEvent::Failed(why)
             }
@@ -101,8 +78,6 @@ pub fn solve(
 enum Failed {
     /// It has not begun, so another node may be tried.
     NotBegun(ErrorBody),
-    /// The node of this name could not keep to the goal's context, and has not got the goal.
-    TooOld(String),
     /// The connection broke when it had the goal.
     Interrupted { why: ErrorBody, has_answered: bool },
     /// It has ended the goal with an error that no other node would spare it.
@@ -133,7 +108,7 @@ impl Call<'_> {
 
     fn can_go_on_after(&self, why: &Failed) -> bool {
         match why {
-            Failed::NotBegun(_) | Failed::TooOld(_) => true,
+            Failed::NotBegun(_) => true,
             Failed::Ended(_) => false,
             Failed::Interrupted { has_answered, .. } => {
                 !has_answered && !matches!(self.remote.goal.kind, GoalKind::Transact)
@@ -163,14 +138,7 @@ impl Call<'_> {
                 format!("node {}, which has the agent, cannot be reached: {why}", place.node);
             Failed::NotBegun(error(Code::Unreachable, text))
         })?;
-        if !stream.has_context {
-            if self.remote.needs_context() {
-                self.streams.keep(place.peer, stream);
-                return Err(Failed::TooOld(place.node.clone()));
-            }
-            self.remote.goal.reports.reads.iter().for_each(|it| it.poll());
-        }
-        let request = self.request(place, *space, &stream)?;
+        let request = self.request(place, *space)?;
         let broken = |e: io::Error| self.interrupted(place, &e, false);
         with_timeout(stream.send(&[request])).await.map_err(broken)?;
         let mut has_answered = false;
@@ -243,40 +211,28 @@ impl Call<'_> {
         out_of_reach(&self.remote.agent, &place.node)
     }
 
-    fn request(
-        &self,
-        place: &Place,
-        space: Option<[u8; 32]>,
-        stream: &CallStream,
-    ) -> Result<Vec<u8>, Failed> {
+    fn request(&self, place: &Place, space: Option<[u8; 32]>) -> Result<Vec<u8>, Failed> {
         let Goal { kind, text, chunk, limit, once, context, reports, .. } = &self.remote.goal;
         let GoalContext { at_least, as_of, depth, rights, caller, .. } = context;
         let is_visitor = caller.as_ref().is_some_and(Caller::is_visitor);
-        let caller = caller.as_ref().filter(|_| stream.is_lasting);
-        let mut goal = text.clone();
-        if let GoalText::Term { term } = &mut goal
-            && !stream.has_spellings
-        {
-            synod_term::spelling::normalize(term);
-        }
         let request = CallRequest {
             membership_proofs: self.net.tokens_for(place.peer, |space| rights.cover(space)),
             agent: self.remote.agent.clone(),
             space,
             kind: kind.clone(),
-            goal,
+            goal: text.clone(),
             chunk: *chunk,
             limit: *limit,
             at_least: *at_least,
             as_of: *as_of,
             once: *once,
             depth: *depth,
-            caller: caller.map(|caller| caller.agent.clone()).unwrap_or_default(),
+            caller: caller.as_ref().map(|caller| caller.agent.clone()).unwrap_or_default(),
             is_visitor,
             is_for_rebuild: reports.rebuild.is_some(),
-            is_read_only: context.is_read_only && stream.has_context,
-            tells_reads: context.tells_reads && stream.has_context,
-            secrets: if stream.has_secrets { context.secrets.clone() } else { Vec::new() },
+            is_read_only: context.is_read_only,
+            tells_reads: context.tells_reads,
+            secrets: context.secrets.clone(),
             is_for_agent: rights.scope().is_some_and(|scope| scope.agent.is_some()),
         };
         let request = request.encode();

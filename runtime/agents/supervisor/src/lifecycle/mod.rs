@@ -30,7 +30,6 @@ use synod_net::Place;
 use synod_programs::definition::{Definition, definition_of};
 use synod_programs::file_names::as_original;
 use synod_programs::{LoadError, describe, warning};
-use synod_remote::releases::check_members;
 use synod_space::Space;
 use synod_store::folder::LOCAL;
 use synod_udp_shim::Join;
@@ -96,10 +95,7 @@ impl Agents {
             drop(timeout(CATCH_UP_TIMEOUT, space.read_index()).await);
         }
         let begins_at = match &run.from {
-            Some(from) => {
-                check_members(&self.context.peers, &space)?;
-                Some(beginning::find(&space, from).await?)
-            }
+            Some(from) => Some(beginning::find(&space, from).await?),
             None => None,
         };
         let folder = self.context.folders.make(&name)?;

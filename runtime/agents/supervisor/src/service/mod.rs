@@ -18,7 +18,7 @@ use synod_remote::messages;
 use synod_remote::messages::Message;
 use synod_remote::outbox::SEND;
 use synod_remote::sources::WATCH;
-use synod_remote::stream::{CALLS, confirm};
+use synod_remote::stream::{CALL, confirm};
 
 impl Service for Agents {
     fn start(&self, net: &Arc<Net>) {
@@ -27,7 +27,7 @@ impl Service for Agents {
     }
 
     fn protocols(&self) -> &'static [&'static str] {
-        &[CALLS[0], CALLS[1], CALLS[2], CALLS[3], CALLS[4], WATCH, PLACE, SEND[0], SEND[1]]
+        &[CALL, WATCH, PLACE, SEND]
     }
 
     fn serve(
@@ -38,16 +38,14 @@ impl Service for Agents {
         mut stream: Stream,
     ) -> Serving {
         Box::pin(async move {
-            if [CALLS[0], CALLS[1], CALLS[2], SEND[0]].contains(&protocol) {
+            if [CALL, SEND].contains(&protocol) {
                 confirm(&mut stream).await?;
             }
             match protocol {
-                _ if SEND.contains(&protocol) => {
-                    inbox::receive_messages(&self.context, &net, peer, stream).await
-                }
+                SEND => inbox::receive_messages(&self.context, &net, peer, stream).await,
                 WATCH => calls::serve_watch(&self.context, &net, peer, stream).await,
                 PLACE => place::serve_place(&self, &net, peer, stream).await,
-                _ => calls::serve_calls(&self.context, &net, peer, stream, protocol).await,
+                _ => calls::serve_calls(&self.context, &net, peer, stream).await,
             }
         })
     }

@@ -251,7 +251,7 @@ pub(super) async fn claim_with(
     let change = ProgramChange::prepare(handle, &it.agent, loaded).await?;
     let first_events = FirstEvents::before(handle, &it).await;
     let (epoch, cursor) = claim_deployed(context, handle, it, loaded, ending).await?;
-    let cursor = first_events.include(context, handle, (epoch, cursor)).await?;
+    let cursor = first_events.include(handle, (epoch, cursor)).await?;
     change.finish(handle).await;
     Ok((epoch, cursor))
 }

@@ -4,7 +4,6 @@
 
 use super::{Link, Shared, State};
 use crate::remarks;
-use crate::transport::Ways;
 use std::net::{IpAddr, Ipv4Addr};
 use synod_bridge::PeerId;
 use synod_udp_shim::network::{BEACON_PORT, Mode};
@@ -24,25 +23,13 @@ pub(super) fn is_for_all(carried: &Carried<'_>) -> bool {
 }
 
 impl Shared {
-    /// How to send to the peers on the segment, and to the others.
-    pub(super) fn ways(&self, near: &[&Link], far: &[&Link]) -> Ways {
-        let is_any_away = far.iter().any(|link| !link.is_open());
-        // An old node that mirrors hears no beacons, and would deliver what is gossiped a second time.
-        match !is_any_away && near.iter().any(|link| link.is_old()) {
-            true => Ways { streams: true, gossip: false },
-            false => self.topic.ways(is_any_away),
-        }
-    }
-
     /// What a peer's beacons say, if its datagrams on the segment are heard here.
     pub(super) fn heard_neighbour(&self, peer: PeerId, is_gossiped: bool) -> Option<Neighbour> {
         let local = self.injector.segment();
         let neighbour = self.segment().neighbour(self.now(), &peer.to_bytes());
         let neighbour = neighbour.filter(|_| local.is_heard())?;
-        // An old node that mirrors sends beacons, and withholds all else. One that joins sends nothing here by stream, and
-        // the rules of `mirror` notice what it gossips.
-        let is_new = |link: &Link| link.place.peer == peer && !link.is_old();
-        let is_on_segment = self.lock().links.values().any(is_new);
+        // A peer that joins sends nothing here by stream, and the rules of `mirror` notice what it gossips.
+        let is_on_segment = self.lock().links.values().any(|link| link.place.peer == peer);
         (is_on_segment || (is_gossiped && local.mode() == Mode::Join)).then_some(neighbour)
     }
 

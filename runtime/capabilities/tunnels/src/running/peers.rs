@@ -5,7 +5,7 @@ use crate::carried::Carried;
 use crate::detours;
 use crate::link::Link;
 use crate::remarks;
-use crate::transport::{IPV6, TTL, UDP};
+use crate::transport::{IPV6, UDP};
 use crate::udp::UdpPath;
 use crate::way::SILENCE;
 use std::collections::BTreeSet;
@@ -195,7 +195,6 @@ impl Shared {
                             &self.head(tunnel, 0),
                         )
                     });
-                    link.set_knows_ttl(knows(TTL));
                     link.set_udp(self.udp.as_ref().filter(|_| knows(UDP)), net);
                     match knows(IPV6) {
                         true => ipv6.insert(place.peer),

@@ -49,7 +49,7 @@ pub(crate) struct Survey {
     of_chosen: Vec<Namesake>,
     /// Those of other peers, which may be anybody.
     of_others: Vec<Namesake>,
-    /// Chosen peers that have spaces, and do not tell their names, as 0.2.0 does not.
+    /// Chosen peers that have spaces, and whose answer has not arrived.
     pub(crate) untold: Vec<String>,
     /// Whether a chosen peer was not heard.
     pub(crate) is_partial: bool,
