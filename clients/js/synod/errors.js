@@ -8,11 +8,6 @@ const UNSETTLED = new Set([
 ]);
 /** Statuses that another attempt would get, too. */
 export const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
-/** Nodes of 0.2.0 give these reasons only in words. */
-const WORDS = Object.entries({
-  no_session: 'its session is over; open another',
-  out_of_window: 'its number is outside of what the session keeps',
-});
 
 /** An error of the API, or `unreachable`, `closed`, `unknown`, `other_log`, `other_user` or `no_token` from the client itself. */
 export class SynodError extends Error {
@@ -26,7 +21,7 @@ export class SynodError extends Error {
     /** What programs should look at; docs/reference/api.md lists the codes. */
     this.code = body.code;
     /** What tells errors of one code apart, if anything does. */
-    this.reason = body.reason ?? WORDS.find(([, words]) => this.message.includes(words))?.[0];
+    this.reason = body.reason;
     /** What has gone wrong and where, in several lines for people, if the node has told that. */
     this.report = body.report;
     /** The argument of `refuse/1`, if that is a JSON object or array. */

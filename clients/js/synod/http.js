@@ -249,8 +249,7 @@ export class Http {
    * @returns {AsyncGenerator<string, void, void>}
    */
   async *#stream(url, response, signal, warn) {
-    // Nodes up to 0.2.0 promise no marks.
-    let awaitsEnd = response.headers.get('content-type')?.includes(MARKS);
+    let awaitsEnd = true;
     const reader = /** @type {ReadableStream<Uint8Array>} */ (response.body).getReader();
     const decoder = new TextDecoder();
     let rest = '';

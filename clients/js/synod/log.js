@@ -118,12 +118,7 @@ export class LogReader {
     const spaces = await this.#http.read(get('/v1/spaces'), signal);
     const chosen = spaces.find((space) => space.default);
     if (chosen) return chosen.name;
-    if (spaces.some((space) => 'default' in space)) {
-      throw new SynodError({ code: 'not_found', message: 'the node does not have its default space: name a space' }, { status: 404 });
-    }
-    // A node of 0.2.0 does not say.
-    const others = spaces.filter(({ name }) => name !== 'local');
-    return others.length === 1 ? others[0].name : 'local';
+    throw new SynodError({ code: 'not_found', message: 'the node does not have its default space: name a space' }, { status: 404 });
   }
 
   /**

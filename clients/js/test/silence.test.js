@@ -8,7 +8,7 @@ const CHANGE = { event: 'change', index: 1, added: [], removed: [] };
 
 /** A client of a made-up node, whose streams have one change. `within` gives the result or error of a promise, or 'waits'. */
 function world(t, hasSockets) {
-  const net = { isDead: false, refusals: 0, probes: 0, streams: [] };
+  const net = { isDead: false, isSlow: false, refusals: 0, probes: 0, streams: [] };
   let now = 0;
   const timers = new Set();
   for (const kind of ['Timeout', 'Interval']) {
@@ -37,9 +37,14 @@ function world(t, hasSockets) {
     const silence = () => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
     if (net.isDead) return silence();
     if (address.endsWith('/v1/agents')) return (net.probes++, Response.json([]));
+    if (net.isSlow) return silence();
     net.streams.push(signal);
     const start = (stream) => stream.enqueue(Buffer.from(`data: ${JSON.stringify(CHANGE)}\n\n`));
-    return new Response(new ReadableStream({ start, pull: silence }));
+    const pull = async (stream) => {
+      await new Promise((resolve) => setTimeout(resolve, 10_000));
+      return net.isDead ? silence() : stream.enqueue(Buffer.from(': alive\n\n'));
+    };
+    return new Response(new ReadableStream({ start, pull }));
   };
   class Socket extends EventTarget {
     constructor() {
@@ -87,6 +92,7 @@ for (const [way, hasSockets] of [['fetch', false], ['a WebSocket', true]]) {
 
 test('slow goals are waited for, and ask together whether the node is there', async (t) => {
   const { net, within, synod } = world(t, false);
+  net.isSlow = true;
   assert.equal(await within(100, Promise.race([synod.query('a').next(), synod.query('b').next()])), 'waits');
   assert.equal(net.probes, 3);
 });

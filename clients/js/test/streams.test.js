@@ -247,7 +247,7 @@ test('changes that the node has not at hand any more come from the log', async (
     const { pathname, searchParams } = new URL(address);
     const isFollowed = ['/v1/changes', '/v1/log'].includes(pathname) && !searchParams.has('to');
     if (!isFollowed || asked.push(pathname) > 1) return fetch(address, init);
-    return new Response(`data: {"event":"missed","after":${mine.index}}\n\n`);
+    return new Response(`data: {"event":"missed","after":${mine.index}}\n\n: end\n\n`);
   };
   const read = async (options, last) => {
     const changes = client(t, options).changes({ predicate: 'account/2', after: mine.index });
@@ -264,7 +264,7 @@ test('changes that the node has not at hand any more come from the log', async (
 });
 
 test('changes tell what a rebuild has exchanged, also beyond a break', async (t) => {
-  const events = (...all) => new Response(all.map((it) => `data: ${JSON.stringify(it)}\n\n`).join(''));
+  const events = (...all) => new Response(all.map((it) => `data: ${JSON.stringify(it)}\n\n`).join('') + ': end\n\n');
   const effect = (what, term) => ({ what, functor: 'p/1', term });
   const log = [
     { index: 1, micros: 1, kind: 'exchange', by: 'a' },
@@ -288,13 +288,13 @@ test('changes tell what a rebuild has exchanged, also beyond a break', async (t)
 /** A node that has these spaces. Its log has the commands of one history for the first stream, and then those of another. */
 function changing(before, after, spaces = [['local'], ['local']]) {
   let streams = 0;
-  const events = (all) => new Response(all.map((it) => `data: ${JSON.stringify(it)}\n\n`).join(''));
+  const events = (all) => new Response(all.map((it) => `data: ${JSON.stringify(it)}\n\n`).join('') + ': end\n\n');
   return async (address) => {
     const { pathname, searchParams: query } = new URL(address);
     const log = (streams === 0 ? before : after).map(([micros, term], i) => {
       return { index: i + 1, micros, kind: 'transaction', effects: [{ n: 0, what: 'assert', functor: 'p/1', term }] };
     });
-    if (pathname === '/v1/spaces') return Response.json(spaces[Math.min(streams, 1)].map((name) => ({ name })));
+    if (pathname === '/v1/spaces') return Response.json(spaces[Math.min(streams, 1)].map((name, i, all) => ({ name, default: i === all.length - 1 })));
     if (pathname === '/v1/facts') return Response.json({ index: log.length });
     assert.equal(query.get('space'), 'local');
     if (pathname === '/v1/log/place') return Response.json(log.at(-1));

@@ -95,7 +95,5 @@ fn last_backup(round: &mut Round<'_>) -> Checked<Option<Backup>> {
 fn restore(round: &mut Round<'_>, backup: &Backup) -> Checked {
     let n = backup.replica;
     round.replicas.wipe(n);
-    // In 0.3.0, the permissions of an agent come from the backup.
-    let flags: &[&str] = if round.replicas.has_declarations { &[] } else { &["--agents", "all"] };
-    round.must(n, &[&["restore", &backup.folder, "--node", &name(n)], flags].concat()).map(drop)
+    round.must(n, &["restore", &backup.folder, "--node", &name(n)]).map(drop)
 }

@@ -156,7 +156,7 @@ impl<'a> Clients<'a> {
             let card = Card::ALL[rng.below(Card::ALL.len() as u64) as usize];
             let request = match rng.below(8) {
                 0 => Request::Register,
-                1..=3 if self.replicas.has_declarations => Request::Tip,
+                1..=3 => Request::Tip,
                 _ => Request::Order { item: USUAL_ITEM, card },
             };
             let id = self.submit(request, &mut rng)?;

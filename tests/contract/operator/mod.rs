@@ -11,7 +11,7 @@
 //! | `OPERATOR_ENGINE` | that of the shop: `scryer` or `swi` |
 //! | `OPERATOR_PATIENCE` | for how many seconds a rule may be violated while the cluster settles (60) |
 //! | `OPERATOR_VERBOSE` | `true` shows all commands, also those of a round that passes |
-//! | `OPERATOR_BIN` | another `synod` to test, which may be 0.3.0 |
+//! | `OPERATOR_BIN` | another `synod` to test, such as the last release |
 
 mod backups;
 mod books;

@@ -38,8 +38,6 @@ struct Replica {
 
 pub(super) struct Replicas {
     all: Vec<Replica>,
-    /// Whether `synod up` grants permissions, and programs declare their needs and schedules. Not so in 0.3.0.
-    pub(super) has_declarations: bool,
     /// Has the configuration, the programs and the backups.
     pub(super) files: World,
     first_port: usize,
@@ -53,8 +51,6 @@ impl Replicas {
     /// Returns replicas that do not run yet. Rounds with different numbers use different ports.
     pub(super) fn new(round: u16) -> Self {
         let (binary, files) = (setting("OPERATOR_BIN", SYNOD.to_owned()), World::new());
-        let help = RunOutput::from(files.command_of(&binary, ["up", "--help"]).output().unwrap());
-        let has_declarations = help.stdout.contains("--allow-http <");
         let first_port = FIRST_PORT + usize::from(round) * 2 * MAX_REPLICAS;
         let replica = |n| {
             let mut place = Place::at(&name(n), &format!("127.0.0.1:{}", first_port + n), None);
@@ -63,7 +59,7 @@ impl Replicas {
             Replica { process: Mutex::default(), volume, place }
         };
         let all = (0..MAX_REPLICAS).map(replica).collect();
-        let replicas = Self { all, has_declarations, files, first_port };
+        let replicas = Self { all, files, first_port };
         replicas.write_configuration();
         replicas
     }
@@ -79,9 +75,7 @@ impl Replicas {
              election-timeout = \"400ms\"\ndrain = \"1s\"\nmin-free = \"{}MiB\"\n",
             MIN_FREE_BYTES >> 20
         );
-        if self.has_declarations {
-            text += &format!("allow-http = [\"127.0.0.1\"]\nsecret = [{:?}]\n", self.pay_secret());
-        }
+        text += &format!("allow-http = [\"127.0.0.1\"]\nsecret = [{:?}]\n", self.pay_secret());
         self.files.program("synod.toml", &text);
     }
 
@@ -104,7 +98,7 @@ impl Replicas {
         let Replica { place, process, .. } = &self.all[n];
         let mut command = place.up();
         command.args(["--config", &self.file("synod.toml"), "--web", &self.web_address(n)]);
-        // One replica notes the spans of its writes in the log, and exports none. Released versions ignore the variables.
+        // One replica notes the spans of its writes in the log, and exports none.
         if n == 0 {
             let collector = format!("http://{}", self.web_address(n));
             command.env("SYNOD_OTLP", collector).env("SYNOD_OTLP_SAMPLE", "0");

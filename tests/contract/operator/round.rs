@@ -101,7 +101,7 @@ impl Round<'_> {
     /// Starts the cluster, and deploys the first version.
     fn open_shop(&mut self) -> Checked {
         (0..LISTED).for_each(|n| self.replicas.start(n));
-        // Released versions create the space unasked.
+        // Version 0.5.0 creates the space unasked.
         let must_ask = eventually(|| {
             let ran = self.replicas.synod(0, &["status", "--ready"]);
             let waits = format!("{ran:?}").contains("synod space create");
@@ -113,22 +113,12 @@ impl Round<'_> {
             self.must(0, &["space", "create", SHOP])?;
         }
         self.wait_ready()?;
-        if !self.replicas.has_declarations {
-            let (path, secret) = (self.write(&Version::first()), self.replicas.pay_secret());
-            let engine = self.engine.clone();
-            let grants = ["--allow-http", "127.0.0.1", "--secret", &secret, "--engine", &engine];
-            for n in 0..LISTED {
-                self.must(n, &[&["run", &path, "--detach"][..], &grants].concat())?;
-            }
-        }
         let outcome = versions::deploy_version(self, Version::first())?;
         Rule::ReadyServes
             .demand(outcome == Outcome::Done, || "the first version is refused".to_owned())?;
-        if self.replicas.has_declarations {
-            tills::open(self, "till")?;
-            trips::open(self)?;
-            meters::open(self)?;
-        }
+        tills::open(self, "till")?;
+        trips::open(self)?;
+        meters::open(self)?;
         self.issue_token()?;
         oracle::check(self)
     }
@@ -152,7 +142,7 @@ impl Round<'_> {
         self.note("the load has ended");
         oracle::check_settled(self)?;
         trips::check(self)?;
-        if self.replicas.has_declarations { history::check(self) } else { Ok(()) }
+        history::check(self)
     }
 
     fn step(&mut self, number: u16, operation: Operation, readings: &meters::Sent) -> Checked {
@@ -161,9 +151,7 @@ impl Round<'_> {
         self.note(&format!("== {operation}"));
         tills::restock(self)?;
         trips::before(self, operation)?;
-        if self.replicas.has_declarations {
-            meters::before(self)?;
-        }
+        meters::before(self)?;
         let outcome = operation.perform(self)?;
         oracle::check(self)?;
         trips::after(self, operation)?;
@@ -246,7 +234,7 @@ impl Round<'_> {
     pub(super) fn write(&self, version: &Version) -> String {
         let folder = format!("edition{}", version.edition);
         std::fs::create_dir_all(self.replicas.file(&folder)).unwrap();
-        let text = version.text(&self.provider.place, self.replicas.has_declarations);
+        let text = version.text(&self.provider.place);
         self.replicas.files.program(&format!("{folder}/{SHOP}.pl"), &text)
     }
 }

@@ -117,11 +117,11 @@ impl Version {
         self.report_day.map(|day| format!("cron(\"0 2 {day} 2 *\")"))
     }
 
-    /// Returns the program. Without `has_declarations` it is one for 0.3.0, which lacks `needs`, `schedule` and tips.
-    pub(super) fn text(&self, provider: &str, has_declarations: bool) -> String {
+    /// Returns the program.
+    pub(super) fn text(&self, provider: &str) -> String {
         let Self { edition, currency, migrations, partitions, exceptions, .. } = self;
         let exceptions: Vec<_> = exceptions.iter().collect();
-        let tips = if has_declarations { tips(*edition) } else { String::new() };
+        let tips = tips(*edition);
         let mut lines = vec![format!(
             r#":- use_module(library(synod)).
 :- use_module(library(lists)).
@@ -183,13 +183,8 @@ on(event(_, schedule, report))."#
                 ));
             }
         }
-        lines.extend(self.report().map(|when| match has_declarations {
-            true => format!(":- schedule({when}, report)."),
-            false => format!("on(start) :- schedule_event({when}, report)."),
-        }));
-        if has_declarations {
-            lines.push(r#":- agent(needs([http("127.0.0.1"), secret(pay)]))."#.to_owned());
-        }
+        lines.extend(self.report().map(|when| format!(":- schedule({when}, report).")));
+        lines.push(r#":- agent(needs([http("127.0.0.1"), secret(pay)]))."#.to_owned());
         if *partitions > 0 {
             lines.push(format!(":- agent(partitions({partitions}))."));
             for trigger in ["ordered(Id, _, _, _)", "overdue(Id, _)", "activity(charge(Id, _), _)"]

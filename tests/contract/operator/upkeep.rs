@@ -90,7 +90,7 @@ pub(super) fn forget(round: &mut Round<'_>) -> Checked<Outcome> {
 /// Sets the retention of the space, or of each replica. A short one is filled until the beginning of the log is gone.
 pub(super) fn retain(round: &mut Round<'_>) -> Checked<Outcome> {
     let retention = if round.rng.one_in(2) { SHORT_RETENTION } else { "30d" };
-    let is_for_space = round.rng.one_in(2) && round.replicas.has_declarations;
+    let is_for_space = round.rng.one_in(2);
     for n in 0..LISTED {
         round.must(
             n,

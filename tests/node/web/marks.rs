@@ -11,11 +11,7 @@ use std::net::{TcpListener, TcpStream};
 const MARKED: &str = "Accept: text/event-stream; marks=1";
 
 /// Starts a proxy for requests without a body, which speaks HTTP/1.0 to the node as nginx does. Returns its URL.
-fn proxy(
-    door: &Door,
-    edit_request: fn(String) -> String,
-    edit_stream: fn(String) -> String,
-) -> String {
+fn proxy(door: &Door, edit_stream: fn(String) -> String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let (own, at) = (listener.local_addr().unwrap().to_string(), door.at.clone());
     let url = format!("http://{own}");
@@ -27,7 +23,7 @@ fn proxy(
             if head.is_empty() {
                 continue;
             }
-            let head = edit_request(head.replace("HTTP/1.1", "HTTP/1.0").replace(&own, &at));
+            let head = head.replace("HTTP/1.1", "HTTP/1.0").replace(&own, &at);
             let mut node = TcpStream::connect(&at).unwrap();
             write!(node, "{head}\r\n").unwrap();
             let answer = rest(node);
@@ -55,13 +51,10 @@ fn until(stream: &mut impl Read, end: &str) -> String {
 fn a_stream_that_a_proxy_cuts_between_two_events_is_not_taken_for_whole() {
     let door = Door::open();
     let token = door.token(&["--role", "admin"]);
-    let cut = proxy(
-        &door,
-        |it| it,
-        |it| it[..it.rfind("data: ").or(it.rfind(": end")).unwrap_or(it.len())].to_owned(),
-    );
-    let whole = proxy(&door, |it| it, |it| it);
-    let of_old_node = proxy(&door, |it| it.replace("; marks=1", ""), |it| it);
+    let cut = proxy(&door, |it| {
+        it[..it.rfind("data: ").or(it.rfind(": end")).unwrap_or(it.len())].to_owned()
+    });
+    let whole = proxy(&door, |it| it);
     for verb in [
         "log export --events -",
         "log show",
@@ -70,7 +63,7 @@ fn a_stream_that_a_proxy_cuts_between_two_events_is_not_taken_for_whole() {
         "agent logs bank",
         "peer log --no-follow",
     ] {
-        for (url, code) in [(&cut, 2), (&whole, 0), (&of_old_node, 0)] {
+        for (url, code) in [(&cut, 2), (&whole, 0)] {
             let mut command = door.world.command(["--node", url]);
             let ran = command
                 .args(verb.split(' '))
@@ -130,9 +123,6 @@ fn clients_learn_that_their_node_is_there_and_is_cut_off() {
         ("Accept: application/cbor-seq; marks=1", "\x65alive"),
     ];
     let idle = idle.map(|(lines, beat)| (follow("log?follow=true&space=local", lines), beat));
-    let mut old_command =
-        follow("changes", "Accept: text/event-stream\r\nContent-Type: application/json");
-    until(&mut old_command, "\r\n\r\n");
     let [mut socket, mut old_socket] = ["synod-marks", "synod"].map(|protocol| {
         let mut socket = Socket::ask(&door.at, &token, protocol).opened();
         socket.send(&json!({"id": 1, "path": "/v1/changes"}));
@@ -164,9 +154,4 @@ fn clients_learn_that_their_node_is_there_and_is_cut_off() {
     assert_eq!(socket.next(), json!({"id": 1, "cut_off": null}));
     door.node.broadcast("set(ada, 1)");
     assert_eq!(old_socket.next()["data"]["fact"], "account(ada,1)");
-    assert_eq!(
-        until(&mut old_command, "data: ").lines().count(),
-        2,
-        "only the size of its chunk is before it"
-    );
 }

@@ -225,7 +225,7 @@ class Exchange:
         self._connection: Connection | None = connection
         self._response = response
         self._events = Events()
-        # Nodes up to 0.2.0 promise no marks.
+        # The answers of a goal have an event for their end, and are read without marks.
         self._awaits_end = response.has_marks
         self._silence = 0.0
         self._waiting: deque[Any] = deque()

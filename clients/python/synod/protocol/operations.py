@@ -210,12 +210,8 @@ class Operations:
         spaces = yield from self._readable("/v1/spaces")
         if spaces is None:
             return None
-        if any("default" in space for space in spaces):
-            # If it has left that space, the node says what to do.
-            return next((space["name"] for space in spaces if space["default"]), None)
-        # A node of 0.2.0 does not say.
-        others = [space["name"] for space in spaces if space["name"] != "local"]
-        return others[0] if len(others) == 1 else "local"
+        # If it has left that space, the node says what to do.
+        return next((space["name"] for space in spaces if space["default"]), None)
 
     def _space_of(self, agent: str | None) -> Steps[str | None]:
         """Names the space of an agent, or of the only one that runs."""

@@ -143,5 +143,4 @@ def _was_sent(failure: SynodError) -> bool:
 
 def _is_over(failure: SynodError) -> bool:
     """Whether the node has closed the session."""
-    # A node of 0.2.0 says so only in words.
-    return failure.reason == "no_session" or "session is over" in failure.message
+    return failure.reason == "no_session"

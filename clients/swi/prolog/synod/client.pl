@@ -41,7 +41,7 @@ What goes wrong is thrown as `error(synod(Code, Message), Details)`. Code is tha
 :- meta_predicate synod_connect(+, :, +), with_events(+, +, +, +, 1).
 :- dynamic node/4.              % Alias, URLs, Token, Options
 :- dynamic source/3.            % Stream, Connection, URL
-:- dynamic awaits_end/1.        % Stream: its node has promised marks, which those up to 0.2.0 do not
+:- dynamic awaits_end/1.        % Stream: its node has promised marks
 
 %!  synod_connect(+URL, +Token, +Options) is det.
 %

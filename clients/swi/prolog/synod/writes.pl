@@ -271,9 +271,7 @@ final(Connection, Body, Once, Error, Answer0, Answer) :-
     ).
 
 % The node has closed the session. Transactions report it as the exception of their goal.
-is_over(error(synod(_, _), Details)) :- is_dict(Details), get_dict(reason, Details, "no_session"), !.
-% A node of 0.2.0 says so only in words.
-is_over(error(synod(_, Message), _)) :- sub_string(Message, _, _, _, "session is over"), !.
+is_over(error(synod(_, _), Details)) :- is_dict(Details), get_dict(reason, Details, "no_session").
 
 take(Connection, Space, Session, Last) :-
     arg(1, Connection, URLs),

@@ -201,7 +201,7 @@ pub struct AgentInfo {
     /// Why it is not running; with partitions, also how many run here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// Of a standby without partitions: whether the holder has another program. Nodes up to 0.4.0 do not say.
+    /// Of a standby without partitions: whether the holder has another program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub has_other_program: Option<bool>,
     /// The program's path.

@@ -18,7 +18,7 @@ pub struct ErrorBody {
     /// The id of the proposal, if its outcome is unknown. With `threw`: the id under which the agent's log has the error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// What programs can tell apart within a code. 0.2.0 does not say.
+    /// What programs can tell apart within a code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
     /// With `refused`: the argument of `refuse/1`, if that is a JSON object or array, or the broken constraint. With the

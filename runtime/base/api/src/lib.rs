@@ -319,9 +319,8 @@ pub struct Status {
     pub pid: u32,
     /// Its data folder.
     pub data: String,
-    /// The space of requests that name none, which the node may have left. Empty if it is unknown; 0.2.0 does not say.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub default_space: Option<String>,
+    /// The space of requests that name none, which the node may have left. Empty if it is unknown.
+    pub default_space: String,
     /// The time since its start, in seconds.
     pub uptime_s: u64,
     /// How long an orderly stop waits for calls to other systems, in milliseconds.
@@ -329,7 +328,7 @@ pub struct Status {
     pub drain_ms: u64,
     /// Its resident memory in bytes.
     pub memory: u64,
-    /// The goals of all its agents. 0.3.0 does not say.
+    /// The goals of all its agents, unless the client is confined to a space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub goals: Option<GoalsInfo>,
     /// The number of frames and streams from peers that belong to no space of this node, since it started.
@@ -347,9 +346,8 @@ pub struct Status {
     pub agents: Vec<AgentInfo>,
     /// Problems that the user should examine.
     pub warnings: Vec<String>,
-    /// Those of the warnings that are about lost or damaged data. 0.2.0 does not say.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub losses: Option<Vec<String>>,
+    /// Those of the warnings that are about lost or damaged data.
+    pub losses: Vec<String>,
     /// Its state in the network, if it takes part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub net: Option<NetInfo>,
@@ -364,17 +362,8 @@ pub struct Status {
     pub whole: Vec<Overview>,
 }
 
-/// What the warnings about lost or damaged data begin with. The nodes and verbs of 0.2.0 tell them apart by nothing else.
+/// What the warnings about lost or damaged data begin with.
 pub const DATA_LOSS: &str = "data loss: ";
-
-impl Status {
-    /// Whether one of its warnings is about lost or damaged data.
-    pub fn is_loss(&self, warning: &String) -> bool {
-        self.losses
-            .as_ref()
-            .map_or_else(|| warning.starts_with(DATA_LOSS), |it| it.contains(warning))
-    }
-}
 
 /// The state of a space, for `status`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]

@@ -30,7 +30,7 @@ async fn confirm(plan: Result<RunPlan, ErrorBody>, asks: bool) -> Result<(), Fai
         Err(why) if matches!(why.code, Code::Disk | Code::Engine | Code::Busy) => {
             vec![format!("past requests may be sent again; that was not checked: {}", why.message)]
         }
-        // The start reports a wrong program or place. A node of an earlier release has no plans.
+        // The start reports a wrong program or place.
         Err(_) => Vec::new(),
     };
     warnings.iter().for_each(|warning| say(format_args!("synod: warning: {warning}")));

@@ -1,7 +1,7 @@
 //! The typed declarations of a space, for the verbs that show or import facts by their columns.
 
-use synod_api::{Code, RelationInfo};
-use synod_cli::{CallError, Client, Failure, encode};
+use synod_api::RelationInfo;
+use synod_cli::{Client, Failure, encode};
 use synod_core::kb::Indicator;
 use synod_json::Relation;
 use synod_term::Term;
@@ -16,11 +16,7 @@ pub(crate) fn predicate(relation: &Relation) -> Indicator {
 impl Schema {
     pub(crate) async fn of(client: &Client, space: &str) -> Result<Self, Failure> {
         let all: Vec<RelationInfo> =
-            match client.get(&format!("/v1/schema?space={}", encode(space))).await {
-                // A release without such declarations.
-                Err(CallError::ErrorReply(error)) if error.code == Code::NotFound => Vec::new(),
-                reply => reply?,
-            };
+            client.get(&format!("/v1/schema?space={}", encode(space))).await?;
         let read = |it: &RelationInfo| {
             let term = text::read_as_written(&it.declaration, Dialect::Scryer).ok();
             let unknown =

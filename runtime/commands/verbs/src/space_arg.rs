@@ -1,7 +1,7 @@
 //! The flag `--space`, and the default space of a verb.
 
 use clap::Args;
-use synod_api::{LogPlace, NodeRecord, SpaceInfo, Status, implied_default, no_default, rfc3339};
+use synod_api::{LogPlace, NodeRecord, SpaceInfo, Status, no_default, rfc3339};
 use synod_cli::{Client, Failure, encode};
 use synod_store::past::At;
 
@@ -38,7 +38,7 @@ impl SpaceArg {
             of_agent = agent_elsewhere(&status, &nodes, agent).map(str::to_owned);
         }
         // The default space stays implicit.
-        let usual = default_of(&status);
+        let usual = status.default_space.as_str();
         let space = Self { space: of_agent.filter(|name| name != usual) };
         space.select(status).map(|info| (space, info))
     }
@@ -90,7 +90,7 @@ impl SpaceArg {
     }
 
     fn select(&self, status: Status) -> Result<SpaceInfo, Failure> {
-        let wanted = self.space.as_deref().unwrap_or(default_of(&status)).to_owned();
+        let wanted = self.space.as_deref().unwrap_or(status.default_space.as_str()).to_owned();
         let known = status.spaces.iter().map(|space| &*space.name).collect::<Vec<_>>().join(", ");
         status.spaces.into_iter().find(|space| space.name == wanted).ok_or_else(|| {
             let lacks = synod_api::lacks_space(&wanted, "");
@@ -110,15 +110,10 @@ impl SpaceArg {
     }
 }
 
-fn default_of(status: &Status) -> &str {
-    let implied = || implied_default(status.spaces.iter().map(|space| &*space.name));
-    status.default_space.as_deref().unwrap_or_else(implied)
-}
-
 /// Says so if a space that was just added is not the default, or has taken the place of a `local` with facts.
 pub(crate) async fn remark_on_default(client: &Client, added: &str) {
     let Ok(status) = client.get::<Status>("/v1/status").await else { return };
-    let (default, local) = (default_of(&status), synod_store::folder::LOCAL);
+    let (default, local) = (status.default_space.as_str(), synod_store::folder::LOCAL);
     if default != added {
         synod_cli::say(format_args!(
             "synod: the default space stays {default}: say --space {added}, or `synod space default {added}`"

@@ -79,7 +79,7 @@ async fn ready(client: &Client, out: &mut Out, is_strict: bool) -> Result<Verdic
     if is_strict {
         let status: synod_api::Status = client.check("/v1/status").await?;
         ready.why.extend(status.agents.iter().filter_map(behind));
-        ready.why.extend(status.warnings.iter().filter(|it| status.is_loss(it)).cloned());
+        ready.why.extend(status.losses.iter().cloned());
         ready.why.extend(status.agents.iter().filter_map(|it| unhandled(it).reason()));
         let with_letters = status.agents.iter().filter(|it| it.letters > 0);
         ready.why.extend(with_letters.map(|it| {

@@ -8,10 +8,9 @@ use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::Response;
 use hyper::body::Incoming;
-use hyper::header::CONTENT_TYPE;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
-use synod_api::mark::{HEARTBEAT, Mark, has_marks};
+use synod_api::mark::{HEARTBEAT, Mark};
 use tokio::time::timeout;
 
 /// Heartbeats that may be missed in a row. They are counted, since time also passes while this process is stopped.
@@ -29,7 +28,7 @@ pub struct Events<T> {
 struct Stream {
     body: Incoming,
     buffer: EventBuffer,
-    /// Whether the mark of the end is still to come. Nodes up to 0.2.0 promise none.
+    /// Whether the mark of the end is still to come.
     awaits_end: bool,
     /// Whether the connection can be lost without a sign.
     is_remote: bool,
@@ -37,10 +36,8 @@ struct Stream {
 
 impl<T: DeserializeOwned> Events<T> {
     pub(crate) fn new(reply: Response<Incoming>, is_remote: bool) -> Self {
-        let awaits_end =
-            reply.headers().get(CONTENT_TYPE).is_some_and(|it| has_marks(it.as_bytes()));
         let (body, buffer) = (reply.into_body(), EventBuffer::default());
-        Self { stream: Stream { body, buffer, awaits_end, is_remote }, of: PhantomData }
+        Self { stream: Stream { body, buffer, awaits_end: true, is_remote }, of: PhantomData }
     }
 
     /// Returns the next event, or `None` at the end of a stream that is whole. Warns while the node is cut off.

@@ -1,7 +1,7 @@
 //! Puts [`Mark`]s into the streams of all routes: heartbeats, warnings, and how a stream has ended.
 
 use axum::body::{Body, BodyDataStream};
-use axum::http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
+use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
 use bytes::Bytes;
@@ -64,28 +64,13 @@ impl Form {
     }
 }
 
-/// Whether a request looks like those of the command line up to 0.2.0, which takes every line of a stream for an event.
-fn is_of_old_command(headers: &HeaderMap) -> bool {
-    let is = |name, value: &str| headers.get(name).is_some_and(|it| it == value);
-    is(ACCEPT, EVENTS) && is(CONTENT_TYPE, "application/json") && !headers.contains_key(USER_AGENT)
-}
-
-/// What a request tells about the marks that its client can read.
-pub(super) struct Reader {
-    are_asked: bool,
-    is_old: bool,
-}
-
-impl Reader {
-    pub(super) fn of(headers: &HeaderMap) -> Self {
-        let are_asked = headers.get_all(ACCEPT).iter().any(|it| has_marks(it.as_bytes()));
-        Self { are_asked, is_old: is_of_old_command(headers) }
-    }
+/// Whether a request asks for marks.
+pub(super) fn are_asked(headers: &HeaderMap) -> bool {
+    headers.get_all(ACCEPT).iter().any(|it| has_marks(it.as_bytes()))
 }
 
 /// Adds marks to a response that is a stream. One whose body ends without an error is marked as whole.
-pub(super) fn add(node: &Node, reader: Reader, mut response: Response) -> Response {
-    let Reader { are_asked, is_old } = reader;
+pub(super) fn add(node: &Node, are_asked: bool, mut response: Response) -> Response {
     if response.extensions().get::<Forwarded>().is_some() {
         return response;
     }
@@ -94,8 +79,8 @@ pub(super) fn add(node: &Node, reader: Reader, mut response: Response) -> Respon
     let form = match (kind, are_asked, is_endless) {
         (EVENTS, true, _) => Form::Comments,
         (MEDIA_TYPE, true, true) => Form::Strings,
-        (EVENTS, false, true) if !is_old => Form::Unasked,
-        (EVENTS | MEDIA_TYPE, false, true) => Form::Never,
+        (EVENTS, false, true) => Form::Unasked,
+        (MEDIA_TYPE, false, true) => Form::Never,
         _ => return response,
     };
     if form.are_asked()

@@ -236,9 +236,8 @@ fn text(status: &Status, is_ready: bool, node: &Node) -> String {
     out.head("synod_memory_bytes", Kind::Gauge, "Resident memory of the node.");
     out.value("synod_memory_bytes", &[], status.memory as f64);
     out.family("goals", GOALS, status.goals.as_slice(), |_| Vec::new());
-    let losses = status.warnings.iter().filter(|warning| status.is_loss(warning));
     out.head("synod_data_losses", Kind::Gauge, "Warnings of lost or unreadable writes.");
-    out.value("synod_data_losses", &[], losses.count() as f64);
+    out.value("synod_data_losses", &[], status.losses.len() as f64);
     out.head("synod_rejoins_total", Kind::Counter, "Spaces joined anew after damage or a loss.");
     out.value("synod_rejoins_total", &[], status.rejoins as f64);
     let name = "synod_refused_frames_total";

@@ -14,10 +14,10 @@ pub(super) fn status(by: &By, mut status: Status) -> Status {
     Status {
         agents: agents(by, status.agents),
         // Its requests are for its space, whichever is the node's default.
-        default_space: Some(scope.space.clone()),
+        default_space: scope.space.clone(),
         // These may name others.
         warnings: Vec::new(),
-        losses: Some(Vec::new()),
+        losses: Vec::new(),
         grants: if scope.agent.is_some() { Vec::new() } else { status.grants },
         goals: None,
         net: None,

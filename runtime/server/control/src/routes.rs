@@ -135,11 +135,11 @@ fn around_bounded(
 ) -> impl Future<Output = Response> {
     around(request, |mut request| async move {
         let (node, slots) = &*state;
-        let (slot, reader) = match admit(slots, &mut request).await {
-            Ok(slot) => (slot, marks::Reader::of(request.headers())),
+        let (slot, asks_for_marks) = match admit(slots, &mut request).await {
+            Ok(slot) => (slot, marks::are_asked(request.headers())),
             Err(why) => return why.into_response(),
         };
-        slot.hold_for(marks::add(node, reader, next.run(request).await)).into_response()
+        slot.hold_for(marks::add(node, asks_for_marks, next.run(request).await)).into_response()
     })
 }
 

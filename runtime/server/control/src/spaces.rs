@@ -32,7 +32,7 @@ pub(super) fn router() -> Routes<Node> {
 
 async fn list(State(node): State<Node>, by: By) -> Json<Vec<ListedSpace>> {
     let status = super::narrowing::status(&by, status::status(&node).await);
-    let default = status.default_space.unwrap_or_default();
+    let default = status.default_space;
     let listed = |info: SpaceInfo| ListedSpace { default: info.name == default, info };
     Json(status.spaces.into_iter().map(listed).collect())
 }

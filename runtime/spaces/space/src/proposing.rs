@@ -252,7 +252,6 @@ fn explanation(why: &Refusal) -> String {
         Refusal::StaleModule => "another version of the module was published meanwhile: try again",
         Refusal::Full(what) => return format!("the space is full: it has reached its limit of {what}"),
         Refusal::Malformed => "the write was aborted, or is not valid in this space",
-        // Released clients recognise the first two by their text.
         Refusal::NoSession | Refusal::OutOfWindow | Refusal::NameTaken | Refusal::Unchecked(_) => {
             return why.to_string();
         }

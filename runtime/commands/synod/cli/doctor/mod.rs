@@ -246,7 +246,8 @@ async fn node_findings(client: &Client) -> Result<Vec<Finding>, Failure> {
     let status: Status = client.check("/v1/status").await?;
     let mut found = vec![findings::node_privileges(status.monitor.as_ref())];
     found.extend(findings::spaces(&status.spaces));
-    found.extend(status.warnings.iter().map(|it| findings::warning(status.is_loss(it), it)));
+    found
+        .extend(status.warnings.iter().map(|it| findings::warning(status.losses.contains(it), it)));
     if status.net.is_none() {
         found.push(findings::no_network());
         return Ok(found);

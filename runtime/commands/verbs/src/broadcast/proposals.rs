@@ -4,13 +4,11 @@ use super::super::space_arg::SpaceArg;
 use bytes::{Buf, Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use synod_api::Status;
 use synod_api::{Code, Proof};
 use synod_cli::{CallError, Client, Failure, growing_body};
 use synod_core::command::Op;
 use synod_core::transaction::Draft;
 use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
-use synod_term::spelling::is_spelled;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 /// How a transaction ended.
@@ -32,8 +30,6 @@ pub(super) struct Proposals {
     requests: UnboundedSender<Bytes>,
     answers: Incoming,
     received: BytesMut,
-    /// Whether the node refuses spellings, once an event has had one.
-    is_old: Option<bool>,
 }
 
 impl Proposals {
@@ -58,29 +54,14 @@ impl Proposals {
             Err(CallError::ErrorReply(error)) if error.code == Code::Refused => return Ok(None),
             reply => reply?,
         };
-        let mut opened =
-            Self { requests, answers: reply.into_body(), received: BytesMut::new(), is_old: None };
+        let mut opened = Self { requests, answers: reply.into_body(), received: BytesMut::new() };
         opened.receive(|r| r.array_of(2).and_then(|()| Ok((r.uint()?, r.uint()?)))).await?;
         Ok(Some(opened))
     }
 
     /// Proposes a transaction that emits these events, and waits until it has ended.
-    pub(super) async fn propose(
-        &mut self,
-        client: &Client,
-        seq: u64,
-        events: &[Bytes],
-    ) -> Result<Answer, Failure> {
-        let mut ops: Vec<_> =
-            events.iter().map(|event| Op::Emit { event: event.clone() }).collect();
-        if self.is_old.is_none() && events.iter().any(|event| is_spelled(event)) {
-            // Releases up to 0.2.0 lack this field.
-            self.is_old =
-                Some(client.get::<Status>("/v1/status").await.is_ok_and(|it| it.losses.is_none()));
-        }
-        if self.is_old == Some(true) {
-            synod_core::spellings::normalize(&mut ops);
-        }
+    pub(super) async fn propose(&mut self, seq: u64, events: &[Bytes]) -> Result<Answer, Failure> {
+        let ops = events.iter().map(|event| Op::Emit { event: event.clone() }).collect();
         let mut draft = Writer::new();
         Draft { version: 0, reads: Vec::new(), ops }.write(&mut draft);
         let mut proposal = Writer::new();

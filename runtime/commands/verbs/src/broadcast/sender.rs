@@ -158,7 +158,7 @@ impl<'a> Sender<'a> {
                     self.open.insert(opened.map_err(not_sent)?.ok_or(Stop::Forgotten)?)
                 }
             };
-            match proposals.propose(self.client, seq, &group.events).await.map_err(Stop::Unknown)? {
+            match proposals.propose(seq, &group.events).await.map_err(Stop::Unknown)? {
                 Answer::Committed(index) => {
                     self.is_behind = false;
                     return Ok(Some(index));

@@ -110,10 +110,11 @@ impl Import {
         };
         let destination = self.columns.find(&schema, self.update.then_some(&self.by))?;
         let in_space = format!("?space={}", encode(&info.name));
-        let mode = match self.mode(&client, &in_space).await {
+        match probe(&client, &in_space).await {
             Err(why) if only_prints => return self.print_unchecked(global, destination, &why),
             probed => probed?,
-        };
+        }
+        let mode = self.mode();
         let (mut spool, summary) = match only_prints {
             true => self.print(global, destination)?,
             false => self.file.check(destination, None)?,
@@ -145,29 +146,15 @@ impl Import {
         self.replace || self.update
     }
 
-    /// Returns the part of the query that names the file, and the mode of an addition. Fails if the node's release lacks what
-    /// the options need.
-    async fn mode(&self, client: &Client, in_space: &str) -> Result<String, Failure> {
-        let file = format!("&file={}", encode(&self.file.source()));
-        let knows_files = probe(client, in_space, "&mode=unambiguous").await?;
-        let has_modes = knows_files || probe(client, in_space, "&mode=new").await?;
+    /// Returns the part of the query that names the file, and the mode of an addition.
+    fn mode(&self) -> String {
         let mode = match () {
-            () if self.revises() && !has_modes => {
-                let why = "the node runs a release that can only add facts: upgrade it";
-                return Err(Failure::error(why));
-            }
-            () if self.revises() || !has_modes => "",
+            () if self.revises() => "",
             () if self.only_new => "&mode=new",
             () if self.missing || self.again => "&mode=missing",
-            () if knows_files => "&mode=unambiguous",
-            () => {
-                return Err(Failure::error(
-                    "the node runs a release that skips rows which equal its facts: upgrade it, or \
-                     say --missing or --only-new",
-                ));
-            }
+            () => "&mode=unambiguous",
         };
-        Ok(if knows_files { file + mode } else { mode.to_owned() })
+        format!("&file={}{mode}", encode(&self.file.source()))
     }
 
     /// Returns what the query of a replacement or an update has beside that of any import.
@@ -317,17 +304,10 @@ impl Import {
     }
 }
 
-/// Returns whether the node knows a mode of imports. A token is refused here, before the file is read, and without a
-/// long body, in which the answer could get lost.
-async fn probe(client: &Client, in_space: &str, mode: &str) -> Result<bool, Failure> {
-    let nothing = format!("/v1/import{in_space}&id=0&count=0&check=true{mode}");
-    match client.post_stream(&nothing, whole(Bytes::new())).await {
-        Err(CallError::ErrorReply(error)) if error.code == Code::NotFound => {
-            Err(Failure::error("the node runs a release without imports: upgrade it"))
-        }
-        Err(CallError::ErrorReply(error)) if error.code == Code::BadRequest => Ok(false),
-        reply => Ok(reply.map(|_| true)?),
-    }
+/// Has a token refused before the file is read, and without a long body, in which the answer could get lost.
+async fn probe(client: &Client, in_space: &str) -> Result<(), Failure> {
+    let nothing = format!("/v1/import{in_space}&id=0&count=0&check=true&mode=unambiguous");
+    Ok(client.post_stream(&nothing, whole(Bytes::new())).await.map(drop)?)
 }
 
 async fn send(

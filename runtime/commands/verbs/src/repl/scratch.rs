@@ -17,9 +17,6 @@ const DECLARING: [&str; 4] = ["use_module(", "op(", "dynamic", "set_prolog_flag(
 /// How long a goal may take. Ctrl-C ends it before.
 const MAX_TIME_MS: u64 = 3_600_000;
 
-/// What nodes up to 0.3.0 end the error of a failed reload with. They say it only in these words, and later ones never do.
-const GOES_ON: &str = "; the program from before goes on";
-
 /// An agent that runs for the time of the toplevel.
 pub(super) struct Scratch {
     name: String,
@@ -149,14 +146,9 @@ impl Scratch {
                 }
                 self.newly_printed(client).await
             }
-            Err(mut error) => {
+            Err(error) => {
                 self.engine = before;
                 self.write(&self.text)?;
-                if let CallError::ErrorReply(body) = &mut error
-                    && let Some(why) = body.message.strip_suffix(GOES_ON)
-                {
-                    body.message = format!("{why}; nothing of it was loaded");
-                }
                 Err(error.into())
             }
         }

@@ -129,9 +129,7 @@ async fn report(node: &Node, space: &Space, member: &Member, own: &Status) -> Re
         return Report::silent(known);
     };
     match timeout(ANSWER_TIMEOUT, ask(node, net, space, member)).await {
-        Ok(Some(status)) => {
-            Report::of(known, &status, status.default_space.as_deref().unwrap_or_default())
-        }
+        Ok(Some(status)) => Report::of(known, &status, &status.default_space),
         // It may be busy, or have a release that does not tell.
         _ => Report::silent(MemberOverview { up: net.nodes().is_heard(&member.peer), ..known }),
     }

@@ -148,7 +148,7 @@ fn placed(mut agent: AgentOverview, reports: &[Report]) -> Option<AgentOverview>
     let is_ready = |it: &AgentInfo| {
         matches!(&*it.state, "standby" | "running")
             && it.version == agent.version
-            && !has_other_program(it)
+            && it.has_other_program != Some(true)
     };
     for (_, copy) in &copies {
         agent.calls = agent.calls.saturating_add(copy.calls);
@@ -179,12 +179,6 @@ fn placed(mut agent: AgentOverview, reports: &[Report]) -> Option<AgentOverview>
         }
     }
     Some(agent)
-}
-
-fn has_other_program(agent: &AgentInfo) -> bool {
-    // Nodes up to 0.4.0 say so only in words.
-    let in_words = || agent.why.as_ref().is_some_and(|why| why.ends_with("another program"));
-    agent.has_other_program.unwrap_or_else(in_words)
 }
 
 #[cfg(test)]
