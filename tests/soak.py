@@ -30,7 +30,7 @@ PROGRAM = """
 on(event(_, _, add(K, Name))) :-
     atom_concat(seen_, Name, Seen), retractall(latest(_)), assertz(latest(Seen)),
     ( retract(sum(K, S0)) -> true ; S0 = 0 ), S is S0+1, assertz(sum(K, S)), count(events).
-on(datagram(_, _, _, _)) :- count(datagrams).
+on(datagram(_, _)) :- count(datagrams).
 count(What) :- ( retract(total(What, N0)) -> true ; N0 = 0 ), N is N0+1, assertz(total(What, N)).
 """
 

@@ -4,7 +4,7 @@
 :- agent(record(all)).
 :- replicated(reading/1).
 
-on(datagram(_, _, From, bytes(Digits))) :-
+on(datagram(bytes(Digits), [_, from(From)|_])) :-
     number_chars(N, Digits),
     assertz(reading(N)),
     datagram_send(From, bytes(Digits)).

@@ -13,8 +13,8 @@ const GROUP: (Ipv4Addr, u16) = (Ipv4Addr::new(224, 0, 0, 251), 5353);
 const PARROT: &str = r#"
 :- use_module(library(synod)).
 :- replicated(heard/1).
-on(datagram(_, From, bytes("later"))) :- !, after(0, From).
-on(datagram(Group, From, Data)) :-
+on(datagram(bytes("later"), [_, from(From)|_])) :- !, after(0, From).
+on(datagram(Data, [group(Group), from(From)|_])) :-
     assertz(heard(From)),
     datagram_send(Group, Data),
     datagram_send(From, Data),

@@ -62,15 +62,6 @@ fn in_every_set_up(engine: &str) {
     world.run_ok(["replay", "--agent", &program]);
     world.run_ok(["rebuild", "a", &program, "--swap"]);
     ask("rebuilt", "'Süd 1',n,log");
-
-    let old = ":- use_module(library(synod)).\non(udp(_, _, _)).\non(datagram(_, _, _, _)).\n";
-    world.run_ok(["deploy", "--engine", engine, &world.program("old.pl", old)]);
-    let said = warnings(&node);
-    assert!(
-        said.contains("old: nothing can reach its handler of udp/3")
-            && !said.contains("datagram/4"),
-        "{said}"
-    );
 }
 
 #[test]
@@ -86,35 +77,19 @@ fn one_handler_hears_each_datagram_once_in_every_set_up() {
 }
 
 #[test]
-fn records_and_letters_of_an_older_form_reach_the_new_handler() {
-    let test = "datagram_forms::records_and_letters_of_an_older_form_reach_the_new_handler";
-    in_namespace(test, "ip route add 224.0.0.0/4 dev lo", || {
-        let world = World::on_loopback();
-        let node = world.up(&["--multicast", "239.0.0.2:20006"]);
-        world.run_ok(
-            "tunnel add t --group 239.0.0.2 --port 20005 --capture lo --order local".split(' '),
-        );
-        let head = ":- use_module(library(synod)).\n:- agent(record(all)).\n:- agent(letters(errors)).\n:- replicated(got/1).";
-        let old = format!(
-            "{head}\non(udp(_, _, T)) :- assertz(got(T)).\non(udp(_, _, _, _)) :- throw(no).\n"
-        );
-        world.run_ok(["deploy", &world.program("a.pl", &old)]);
-        let sender = UdpSocket::bind("127.0.0.1:0").unwrap();
-        for (port, term) in [(20006, "recorded"), (20005, "letter")] {
-            sender
-                .send_to(format!("%-prolog-\nsend({term})").as_bytes(), (*TO.ip(), port))
-                .unwrap();
+fn a_handler_in_a_withdrawn_form_is_an_error_that_shows_the_new_one() {
+    let world = World::new();
+    let old = ":- use_module(library(synod)).\non(udp(_, _, _)).\non(datagram(_, _, _, _)).\n";
+    for engine in crate::workflows::engines() {
+        let ran = world.run(["check", "--engine", engine, &world.program("old.pl", old)]);
+        let said = ran.stdout + &ran.stderr;
+        assert_ne!(ran.code, 0, "{said}");
+        for part in
+            ["old.pl:2:1", "on(datagram(term(Term), Details))", "on(datagram(bytes(Bs), Details))"]
+        {
+            assert!(said.contains(part), "{said}");
         }
-        node.wait_query("a", "got(recorded)");
-        wait_for("a letter", || node.agent("a")["letters"] == 1);
-        let new = world
-            .program("a.pl", &format!("{head}\non(datagram(term(T), _)) :- assertz(got(T)).\n"));
-        world.run_ok(["deploy", &new]);
-        world.run_ok(["agent", "letters", "a", "--retry", "--all"]);
-        node.wait_query("a", "got(letter)");
-        world.run_ok(["rebuild", "a", &new, "--swap"]);
-        assert_eq!(world.run_ok(["facts", "got/1"]), "got(recorded).\ngot(letter).\n");
-    });
+    }
 }
 
 #[test]

@@ -13,8 +13,8 @@ const HEARER: &str = r#"
 :- use_module(library(synod)).
 :- replicated(heard/2).
 :- use_module(library(lists)).
-on(udp(_Scope, ip(127,0,0,1):_, Term)) :- assertz(heard(term, Term)).
-on(datagram(Group:Port, ip(127,0,0,1):_, bytes(Bs))) :- assertz(heard(Group:Port, Bs)).
+on(datagram(term(Term), [_, from(ip(127,0,0,1):_)|_])) :- assertz(heard(term, Term)).
+on(datagram(bytes(Bs), [group(Group:Port), from(ip(127,0,0,1):_)|_])) :- assertz(heard(Group:Port, Bs)).
 "#;
 
 fn sender() -> UdpSocket {

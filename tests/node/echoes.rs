@@ -51,10 +51,10 @@ fn the_same_answer_is_cut_at_once_and_a_timer_goes_on_getting_it() {
                     .contains(" of its datagrams were not sent")
             );
 
-            run(&world, &node, "pong", "on(udp(_, _, ping)) :- udp_send(G, pong).");
+            run(&world, &node, "pong", "on(datagram(term(ping), _)) :- udp_send(G, pong).");
             let ping = ":- replicated(pong/0).\non(start) :- after(0, 50).\n\
             on(timer(N)) :- N > 0, udp_send(G, ping), M is N-1, after(0.001, M).\non(timer(0)).\n\
-            on(udp(_, _, pong)) :- assertz(pong).";
+            on(datagram(term(pong), _)) :- assertz(pong).";
             run(&world, &node, "ping", ping);
             node.wait_query("ping", "count_facts(pong, 50)");
             assert_eq!(count(&node, "pong", "echoes"), 0);

@@ -23,10 +23,10 @@ const HEARD: &str = "
 :- use_module(library(lists)).
 :- agent(each).
 :- replicated(heard/5).
-on(datagram(Position, Group:Port, From, bytes(Bs))) :-
+on(datagram(bytes(Bs), [group(Group:Port), from(From), _, _, position(Position)])) :-
     this_node(Node), assertz(heard(Node, Position, Group:Port, From, Bs)).
-on(udp(Position, Scope, From, Term)) :-
-    this_node(Node), assertz(heard(Node, Position, Scope, From, udp(Term))).
+on(datagram(term(Term), [group(Group), from(From), _, _, position(Position)])) :-
+    this_node(Node), assertz(heard(Node, Position, Group, From, udp(Term))).
 on(event(Position, From, Term)) :-
     this_node(Node), assertz(heard(Node, Position, event, From, Term)).
 ";
@@ -390,7 +390,7 @@ fn what_stock_swi_prolog_broadcasts_is_a_term_on_all_nodes() {
     command.args(["-q", "-g", goal, "-t", "halt"]);
     assert_eq!(Process::start(command, true).wait(), 0);
     hosts.agreed(1);
-    let goal = r#"heard(N, I-0, '239.0.0.2:20005', ip(127,_,_,_):_,
+    let goal = r#"heard(N, I-0, ip(239,0,0,2):20005, ip(127,_,_,_):_,
         udp(price('caf\xe9\', "a \"b\" \\ \xff\", 'it''s\n\t', f(X,Y,X,Y), 1.5, [1,2|Z], []))),
         X \== Y, var(X), var(Z), integer(I)"#;
     for n in 0..3 {

@@ -33,9 +33,8 @@ fn broadcast_crosses_with_its_time_to_live_and_is_answered() {
 
 const HEARS: &str = ":- use_module(library(synod)).
 :- replicated(heard/2).
-on(udp(_-_, Scope, _, Term)) :- assertz(heard(ordered(Scope), Term)).
-on(datagram(_-_, Group:_, _, bytes(Bs))) :- assertz(heard(ordered(Group), Bs)).
-on(udp(Scope, _, ping(N))) :- udp_send(Scope, pong(N)).
+on(datagram(term(ping(N)), [group(Group), _, _, _, position(_)])) :- assertz(heard(Group, ping(N))), udp_send(Group, pong(N)).
+on(datagram(bytes(Bs), [group(Group), _, _, _, position(_)])) :- assertz(heard(Group, Bs)).
 ";
 
 #[test]
@@ -55,8 +54,8 @@ fn agents_hear_and_send_broadcast_and_get_it_as_events() {
         assert_eq!(receive(&listener).0, ping.as_bytes());
         let pong = String::from_utf8(receive(&listener).0).unwrap();
         assert!(pong.contains(&format!("'pong'({n})")), "{pong}");
-        node.wait_query("a", &format!("heard(ordered('255.255.255.255:20005'), ping({n}))"));
+        node.wait_query("a", &format!("heard(ip(255,255,255,255):20005, ping({n}))"));
     }
     sender.send_to(b"plain", ("10.78.0.255", TO.port())).unwrap();
-    node.wait_query("a", "heard(ordered(ip(255,255,255,255)), \"plain\")");
+    node.wait_query("a", "heard(ip(255,255,255,255):_, \"plain\")");
 }

@@ -20,7 +20,7 @@ pub(crate) fn assert_nothing_left_the_host() {
 const HEARER: &str = "
 :- use_module(library(synod)).
 :- replicated(heard/1).
-on(datagram(_, _, _, bytes(Text))) :- atom_chars(Word, Text), assertz(heard(Word)).
+on(datagram(bytes(Text), _)) :- atom_chars(Word, Text), assertz(heard(Word)).
 ";
 
 #[test]

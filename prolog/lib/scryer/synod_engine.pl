@@ -134,9 +134,7 @@ report_datagrams(Module) :-
     ).
 
 may_handle_datagrams(_) :-
-    (   synod_program:handler_head(datagram(_, _, _, _)) -> true
-    ;   synod_program:handler_head(datagram(_, _)) -> true
-    ;   synod_program:handler_head(udp(_, _, _, _)) -> true
+    (   synod_program:handler_head(datagram(_, _)) -> true
     ;   synod_calls:expanded(term, _)
     ).
 may_handle_datagrams(Module) :-
@@ -166,8 +164,7 @@ report_handlers(Module) :-
     (   member(Trigger-Head, [
             start-start, event(_, From, Term)-event(From, Term),
             activity(Key, ok(Value))-activity(Key, ok(Value)), activity(Key, error(Why))-activity(Key, error(Why)),
-            datagram(term(Term), _)-udp(Term), udp(_, _, _, Term)-udp(Term),
-            datagram(bytes(_), _)-datagram, datagram(_, _, _, _)-datagram
+            datagram(term(Term), _)-udp(Term), datagram(bytes(_), _)-datagram
         ]),
         synod_program:handler_head(Trigger),
         catch(synod_host:host_do(handler(Head)), _, assertz(synod_engine:has_unreported_head)),

@@ -140,7 +140,7 @@ report_triggers(Module) :-
     ),
     host_do(datagram_forms(Forms)),
     (   current_predicate(Module:on/1), predicate_property(Module:on(_), dynamic) -> host_do(datagrams(true))
-    ;   ( member(Form, [datagram(_, _), datagram(_, _, _, _), udp(_, _, _, _)]), handler_head(Form) -> host_do(datagrams(true)) ; true ),
+    ;   ( handler_head(datagram(_, _)) -> host_do(datagrams(true)) ; true ),
         (   handler_head(event(_, _, Any)), \+ ( callable(Any), \+ is_list(Any) ) -> true
         ;   findall(Name/Arity, ( handler_head(event(_, _, Event)), functor(Event, Name, Arity, _) ), Events),
             host_do(events(Events))
@@ -155,8 +155,7 @@ report_handlers(Module) :-
         (   member(Trigger-Head, [
                 start-start, event(_, From, Term)-event(From, Term),
                 activity(Key, ok(Value))-activity(Key, ok(Value)), activity(Key, error(Why))-activity(Key, error(Why)),
-                datagram(term(Term), _)-udp(Term), udp(_, _, _, Term)-udp(Term),
-                datagram(bytes(_), _)-datagram, datagram(_, _, _, _)-datagram
+                datagram(term(Term), _)-udp(Term), datagram(bytes(_), _)-datagram
             ]),
             handler_head(Trigger)
         ),

@@ -69,10 +69,6 @@ what they have read before. The caller gets the answers after the commit. If the
 | `sent(From, Term)` | Term was sent with `send/2` | at most once |
 | `group(Name, Change)` | another node joins or leaves a group; see `group_join/2` | at most once |
 | `datagram(Message, Details)` | a program sent a UDP datagram to a group; see [below](#datagrams) | with `--order`: in order, exactly once; with `--multicast`: at most once |
-| `udp(Scope, From, Term)` | [older](older-ways.md#datagram-handlers): a term, with `--multicast` | at most once |
-| `datagram(Group, From, bytes(Bs))` | older: bytes, with `--multicast` | at most once |
-| `udp(Index-N, Scope, From, Term)` | older: a term, with `--order` | in order, exactly once |
-| `datagram(Index-N, Group, From, bytes(Bs))` | older: bytes, with `--order` | in order, exactly once |
 | `gap(From, To)` | retention removed log entries From to To before the agent handled them | in order |
 
 - A trigger is one call of `on/1`: only the first clause that succeeds counts. The writes and effects of an earlier

@@ -119,6 +119,13 @@ pub(crate) fn directive_place(text: &str, name: &str) -> Option<(u32, u32)> {
     Some(line_and_column(text, clauses(&tokens).find(is_it)?[0].at))
 }
 
+/// Returns the line and the column of the first clause of `on/1` whose trigger has a name.
+pub(crate) fn handler_place(text: &str, name: &str) -> Option<(u32, u32)> {
+    let tokens = tokens(text);
+    let is_it = |it: &&[Token<'_>]| matches!(it, [on, _, trigger, ..] if on.text == "on" && trigger.text == name);
+    Some(line_and_column(text, clauses(&tokens).find(is_it)?[0].at))
+}
+
 /// Returns what stays of a token when a term is read and written again.
 fn essence<'a>(token: &Token<'a>) -> Option<&'a str> {
     match token.text {

@@ -321,7 +321,6 @@ on(T) :- writeq(T), nl.
         payload,
         is_term,
         fingerprint: 0,
-        has_details: false,
     };
     node.handle(vec![Trigger::Engine]);
     node.handle(vec![
@@ -366,10 +365,10 @@ on(T) :- writeq(T), nl.
             "message(news,stranger(id,bert),1)",
             "sent(bert,[])",
             "timer('hello world')",
-            "datagram(ip(239,0,0,2):20005,ip(10,0,0,1):4711,bytes(['%',-,p,r,o,l,o,g,-,'\\n','\\x0\\',ÿ]))",
-            "udp('239.0.0.2:20005',ip6([:,:,'1']):5,1.5)",
-            "datagram(9-2,ip(239,0,0,2):20005,ip(127,64,0,1):4711,bytes(['\\x0\\',ÿ]))",
-            "udp(9-2,'239.0.0.2:20005',ip(127,64,0,1):4711,g([]))",
+            "datagram(bytes(['%',-,p,r,o,l,o,g,-,'\\n','\\x0\\',ÿ]),[group(ip(239,0,0,2):20005),from(ip(10,0,0,1):4711),site(s),node(n)])",
+            "datagram(term(1.5),[group(ip(239,0,0,2):20005),from(ip6([:,:,'1']):5),site(s),node(n)])",
+            "datagram(bytes(['\\x0\\',ÿ]),[group(ip(239,0,0,2):20005),from(ip(127,64,0,1):4711),site(s),node(n),position(9-2)])",
+            "datagram(term(g([])),[group(ip(239,0,0,2):20005),from(ip(127,64,0,1):4711),site(s),node(n),position(9-2)])",
             "gap(3,7)",
         ]
     );

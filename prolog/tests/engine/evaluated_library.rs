@@ -228,7 +228,6 @@ fn datagram(node: &Node, payload: &[u8]) -> Trigger {
         payload: payload.into(),
         is_term: false,
         fingerprint: 7,
-        has_details: true,
     };
     Trigger::OrderedDatagram { position: Position::new(node.state.index(), 0, 0), heard }
 }

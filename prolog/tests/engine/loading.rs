@@ -318,14 +318,13 @@ r :- m(1), nosuch.
 
 fn who_surely_has_no_clause_for_datagrams_that_are_events_says_so() {
     for (clauses, may_handle) in [
-        ("on(event(_, _, _)).\non(udp(_, _, _)).\non(datagram(_, _, _)).", false),
+        ("on(event(_, _, _)).", false),
         ("p.", false),
-        ("on(datagram(_, _, _, bytes(_))).", true),
-        ("on(udp(_, _, _, _)).", true),
+        ("on(datagram(bytes(_), _)).", true),
         ("on(datagram(term(_), _)).", true),
         ("on(Any) :- write(Any).", true),
         (":- dynamic(on/1).", true),
-        ("term_expansion(a, on(datagram(_, _, _, _))).\na.", true),
+        ("term_expansion(a, on(datagram(_, _))).\na.", true),
     ] {
         let program = format!(":- use_module(library(synod)).\n{clauses}\n");
         let loaded = Node::launch(&program, Options::agent()).next_frame();

@@ -9,7 +9,7 @@ use serde_json::json;
 const PARROT: &str = r#"
 :- use_module(library(synod)).
 :- replicated(heard/1).
-on(datagram(_, Group, From, bytes(Bs))) :-
+on(datagram(bytes(Bs), [group(Group), from(From)|_])) :-
     assertz(heard(Bs)),
     datagram_send(From, bytes([!|Bs])),
     datagram_send(Group, bytes(Bs)).

@@ -15,7 +15,7 @@ const DATAGRAMS: u8 = 250;
 const RECORDER: &str = "
 :- use_module(library(synod)).
 :- replicated(seen/2).
-on(datagram(_, _:5004, _, bytes([A, B|_]))) :- char_code(A, Round), char_code(B, N), assertz(seen(Round, N)).
+on(datagram(bytes([A, B|_]), [group(_:5004)|_])) :- char_code(A, Round), char_code(B, N), assertz(seen(Round, N)).
 ";
 
 /// A lost message can block a key of stock paxos for ever, so each attempt takes another.

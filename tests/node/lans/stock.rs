@@ -122,7 +122,7 @@ lead(How, N) :-
 
 const RECORDER: &str = ":- use_module(library(synod)).
 :- replicated(learned/2).
-on(udp(_, Scope, _, paxos(changed(chosen, _, Value, _)))) :- assertz(learned(Scope, Value)).
+on(datagram(term(paxos(changed(chosen, _, Value, _))), [group(Group)|_])) :- assertz(learned(Group, Value)).
 ";
 
 #[test]
@@ -151,7 +151,7 @@ fn swi_prologs_agree_by_multicast_and_by_broadcast_and_an_agent_records_it() {
         }
         all.push(swipl("a10", format!("lead({how}, 3)")));
         all.iter_mut().for_each(|one| drop(one.until(&format!("agreed({how})"))));
-        let goal = format!("learned('{to}:20005', {how})");
+        let goal = format!("learned(ip({}):20005, {how})", to.replace('.', ","));
         wait_for("the fact", || places.node("net").query("recorder", &goal).len() == 1);
     }
 }

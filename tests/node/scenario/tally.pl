@@ -10,7 +10,7 @@ on(event(_, _, sold(Item))) :-
     grams(Item, _),
     add(sales, 1),
     add(money, Price).
-on(datagram(_, _, _, bytes(_))) :- add(datagrams, 1).
+on(datagram(bytes(_), _)) :- add(datagrams, 1).
 on(event(_, _, scanned(Hash))) :- assertz(scan(Hash)).
 
 add(Name, Amount) :-

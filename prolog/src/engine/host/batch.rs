@@ -257,8 +257,7 @@ fn fetch_batch(host: &mut Host) -> ControlFlow<Reply> {
             host.facts.watched.set_predicates(&watched);
             host.watchdog.start_timer();
             host.facts.apply(&changes);
-            let has_details = host.program.wants_details();
-            items.iter_mut().for_each(|it| it.set_form(has_details));
+            items.iter_mut().for_each(Trigger::upgrade);
             host.batch.receive(batch, changes.time, items, is_fixed);
             let link = &mut host.link;
             host.watchdog.without_timer(|| {

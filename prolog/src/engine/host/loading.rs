@@ -13,6 +13,7 @@ use crate::engine::run::{Phase, RunState};
 use crate::engine::{exit, sandbox};
 use crate::frame::ProblemKind;
 use crate::frame::{FromEngine, Problem, Role, Severity, Start};
+use crate::lint::places::handler_place;
 use crate::reading::{Reading, Rule, RuleError};
 use crate::terms::arguments::keys_of;
 use crate::terms::errors::{self, Ball};
@@ -191,6 +192,9 @@ pub(super) fn loaded(host: &mut Host, text: &str) -> bool {
     );
     host.facts.invariants.declare_references(&host.start, &mut host.problems, text);
     host.exports.check_results(&host.start, &host.access, &mut host.problems);
+    for (name, text) in host.program.withdrawn_triggers() {
+        host.problems.add_error_at(&host.start.program, text, |it| handler_place(it, name));
+    }
     if host.problems.has_errors() {
         report_not_loaded(host);
         return false;

@@ -7,7 +7,7 @@ use super::{clock, handlers};
 use crate::engine::facts::Facts;
 use crate::engine::request::Request as R;
 use crate::frame::Loaded;
-use crate::frame::{Declaration, Export, FromEngine, Mode, Problem, SourceFile, wants_details};
+use crate::frame::{Declaration, Export, FromEngine, Mode, Problem, SourceFile};
 use crate::reading::Reading;
 use crate::terms::arguments::{
     arity_of, chars, encoded, encoded_within, index, indicator, indicators, is_true, take, unknown,
@@ -202,7 +202,7 @@ impl Program {
                 records: self.records,
                 letters: self.letters,
                 datagrams: self.datagrams,
-                datagram_forms: self.datagram_forms.clone(),
+                names_datagram: self.datagram_forms.iter().any(|it| it == "datagram/2"),
                 events: self.events.take(),
                 handlers: handlers::bounded(&std::mem::take(&mut self.handlers)),
                 schedules: schedules.collect(),
@@ -216,9 +216,22 @@ impl Program {
         }
     }
 
-    /// Whether the program's clauses take datagrams with their details.
-    pub(super) fn wants_details(&self) -> bool {
-        wants_details(&self.datagram_forms)
+    /// Returns an error for each form of datagrams that is no trigger any more. The agent would pass over its datagrams.
+    pub(super) fn withdrawn_triggers(&self) -> impl Iterator<Item = (&str, String)> {
+        self.datagram_forms.iter().filter_map(|form| {
+            let (old, message) = match &**form {
+                "udp/3" => ("udp(Scope, From, Term)", "term(Term)"),
+                "udp/4" => ("udp(Position, Scope, From, Term)", "term(Term)"),
+                "datagram/3" => ("datagram(Group, From, bytes(Bs))", "bytes(Bs)"),
+                "datagram/4" => ("datagram(Position, Group, From, bytes(Bs))", "bytes(Bs)"),
+                _ => return None,
+            };
+            let text = format!(
+                "{old} is no longer a trigger: write on(datagram({message}, Details)). Details is a list with \
+                 group(Group), from(From) and, for an ordered datagram, position(Position)"
+            );
+            Some((form.split_once('/')?.0, text))
+        })
     }
 
     pub(super) fn is_each(&self) -> bool {

@@ -238,7 +238,7 @@ impl Trial {
     fn next_task(&mut self, host: &mut Host) -> Term {
         let (is_trace, mut has_trigger) = (matches!(self.purpose, Purpose::Trace { .. }), false);
         while !has_trigger && let Some(mut trigger) = self.triggers.pop_front() {
-            trigger.set_form(host.program.wants_details());
+            trigger.upgrade();
             host.batch.set_only(trigger);
             // A trace would show a secret, but a handler that has overrun is only located.
             let with_secrets = matches!(self.purpose, Purpose::Overrun { .. });

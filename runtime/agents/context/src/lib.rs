@@ -447,7 +447,7 @@ impl AgentHandle {
 
     /// Whether it may get datagrams.
     pub fn hears_datagrams(&self) -> bool {
-        !self.definition.options.multicast.is_empty() || !self.conversations.lock().forms.is_empty()
+        !self.definition.options.multicast.is_empty() || self.conversations.lock().has_handler
     }
 
     /// Subscribes to a topic, or changes whom it hears there. Beyond the limit, it logs an error.

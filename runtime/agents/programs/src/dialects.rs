@@ -7,7 +7,6 @@ use bytes::Bytes;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::invariant::{Definition, is_in_dialect};
 use synod_core::level::Level;
-use synod_prolog::frame::wants_details;
 use synod_prolog::invariant::{legacy_invariant, legacy_key_rule, relation};
 use synod_space::Space;
 
@@ -57,14 +56,6 @@ pub async fn key_rule_of(
         Some(legacy) if !keeps_dialects || claimed.as_ref() == Some(&legacy) => Ok(legacy),
         _ if keeps_dialects => Ok(reported.into()),
         _ => Err(too_new(space, &format!("partition_key/2 {CALLS_NEW}"), Level::THIRD)),
-    }
-}
-
-/// Refuses a handler of `datagram/2` while a member may run Synod 0.4, which would take the agent over and skip its datagrams.
-pub async fn check_datagram_forms(space: &Space, forms: &[String]) -> Result<(), ErrorBody> {
-    match wants_details(forms) && !space.levels().has_level(Level::FOURTH).await {
-        true => Err(too_new(space, "the program has a handler of datagram/2", Level::FOURTH)),
-        false => Ok(()),
     }
 }
 

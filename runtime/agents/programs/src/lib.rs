@@ -77,8 +77,8 @@ pub struct Loaded {
     pub letters: bool,
     /// Whether the program may have a clause for ordered datagrams.
     pub datagrams: bool,
-    /// The forms of datagrams that its clauses name, each as `name/arity`.
-    pub datagram_forms: Vec<String>,
+    /// Whether a clause of `on/1` names `datagram/2`.
+    pub names_datagram: bool,
     /// Whether its engine tells spellings apart.
     pub has_spellings: bool,
     /// How it reads stored terms.
@@ -145,7 +145,6 @@ impl Loaded {
             letters,
             events,
             datagrams,
-            wants_details: frame::wants_details(&self.datagram_forms),
             start: self.start_digest(),
         }
     }

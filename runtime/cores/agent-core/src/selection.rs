@@ -166,7 +166,7 @@ pub fn heard(
     let term = term.ok().flatten();
     let is_term = term.is_some();
     let payload = term.unwrap_or(bytes);
-    (Heard { group, from, node, site, payload, is_term, fingerprint, has_details: false }, why)
+    (Heard { group, from, node, site, payload, is_term, fingerprint }, why)
 }
 
 #[cfg(test)]

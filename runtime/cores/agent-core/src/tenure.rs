@@ -35,8 +35,6 @@ pub struct Program {
     pub events: bool,
     /// Whether it may have a clause for ordered datagrams.
     pub datagrams: bool,
-    /// Whether it gets datagrams as `datagram(Message, Details)`.
-    pub wants_details: bool,
     /// A digest of its `on(start)` and of what that calls, if it has such a clause.
     pub start: Option<[u8; 32]>,
 }

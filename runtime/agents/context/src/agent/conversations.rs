@@ -24,8 +24,8 @@ pub struct Way {
 /// The UDP traffic of one agent.
 #[derive(Debug, Default)]
 pub struct Conversations {
-    /// The forms of datagrams that its program has clauses for, each as `name/arity`.
-    pub forms: Vec<String>,
+    /// Whether a clause of its program names `datagram/2`.
+    pub has_handler: bool,
     /// Whether its program asserts and retracts nothing.
     pub stores_nothing: bool,
     /// The senders that it may answer, and how each was heard.

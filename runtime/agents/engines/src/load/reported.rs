@@ -13,7 +13,7 @@ use synod_engine_client::goal::frames::problems;
 use synod_programs::annotations::native;
 use synod_programs::choice::{engine_in, overruled};
 use synod_programs::columns::Columns;
-use synod_programs::dialects::{check_datagram_forms, has_dialects, key_rule_of};
+use synod_programs::dialects::{has_dialects, key_rule_of};
 use synod_programs::needs::Needs;
 use synod_programs::notes::rules_in;
 use synod_programs::{LoadError, Loaded, texts_of, warning};
@@ -51,7 +51,7 @@ pub(super) async fn loaded(
         records,
         letters,
         datagrams,
-        datagram_forms,
+        names_datagram,
         subjects,
         events,
         mut handlers,
@@ -72,9 +72,6 @@ pub(super) async fn loaded(
             return Err(LoadError::Program(vec![problem]));
         }
     };
-    if let Err(why) = check_datagram_forms(space, &datagram_forms).await {
-        return Err(LoadError::Invariants(why.into()));
-    }
     let declared = declared.into_iter().map(declaration).collect();
     let idle_handlers = warnings.iter().filter(|it| it.kind == frame::ProblemKind::NeverCalled);
     let idle_handlers = problems(idle_handlers.cloned().collect());
@@ -114,7 +111,7 @@ pub(super) async fn loaded(
         records,
         letters,
         datagrams,
-        datagram_forms,
+        names_datagram,
         subjects,
         events,
         handlers: handlers.iter().filter_map(|it| Head::read(it)).collect(),

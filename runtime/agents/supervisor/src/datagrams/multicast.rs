@@ -13,7 +13,7 @@ use synod_context::agent::mailbox::Mailbox;
 use synod_context::agent::status::Status;
 use synod_context::{AgentHandle, Context};
 use synod_engine_client::log::AgentLog;
-use synod_prolog::frame::{Trigger, wants_details};
+use synod_prolog::frame::Trigger;
 use synod_space::Space;
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::tunnel::{ECHOES_PORT, Origin};
@@ -112,10 +112,8 @@ impl Ear {
         let Some((context, mailbox)) = self.context.upgrade().zip(self.mailbox.upgrade()) else {
             return;
         };
-        // The older forms hear either the socket or the log, and tell no origin.
-        let has_details = wants_details(&self.conversations.lock().forms);
         let origin = match (from, context.capabilities.get()) {
-            (SocketAddr::V4(from), Some(all)) if has_details => {
+            (SocketAddr::V4(from), Some(all)) => {
                 all.origin(&self.space, self.multicast, *from.ip())
             }
             _ => None,

@@ -272,7 +272,7 @@ impl Task {
         self.handle.status.set_events(self.loaded.events.clone());
         {
             let mut conversations = self.handle.conversations.lock();
-            conversations.forms.clone_from(&self.loaded.datagram_forms);
+            conversations.has_handler = self.loaded.names_datagram;
             conversations.stores_nothing = self.loaded.written.is_empty();
         }
         if self.handle.hears_datagrams() {

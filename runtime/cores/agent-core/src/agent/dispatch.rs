@@ -174,7 +174,7 @@ impl<C: Clone> Agent<C> {
 
     pub(super) fn send(&mut self, view: &impl View, mut items: Vec<Item>) {
         // Letters and records keep what the program has got.
-        items.iter_mut().for_each(|it| it.trigger.set_form(self.program.wants_details));
+        items.iter_mut().for_each(|it| it.trigger.upgrade());
         let triggers: Vec<Trigger> = items.iter().map(|item| item.trigger.clone()).collect();
         let mut named = BTreeSet::new();
         if let Some(subjects) = view.subjects() {

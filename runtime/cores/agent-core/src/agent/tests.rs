@@ -83,7 +83,6 @@ pub(super) fn program() -> Program {
         letters: false,
         events: true,
         datagrams: false,
-        wants_details: false,
         start: None,
     }
 }

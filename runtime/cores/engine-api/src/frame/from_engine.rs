@@ -214,8 +214,8 @@ wire_struct! {
         pub letters: bool,
         /// Whether there may be a clause for datagrams that are events.
         pub datagrams: bool,
-        /// The forms of datagrams that its clauses name, each as `name/arity`.
-        pub datagram_forms: Vec<String>,
+        /// Whether a clause of `on/1` names `datagram/2`.
+        pub names_datagram: bool,
         /// The events that it has clauses for, each as `name/arity`; none if there may be others.
         pub events: Option<Vec<String>>,
         /// The heads of its clauses of `on/1`, encoded: `start`, `event(From, Term)` and `activity(Key, Result)`. For the

@@ -1,7 +1,4 @@
 //! A datagram as the argument of `on/1`.
-//!
-//! A program with a clause for `datagram(Message, Details)` gets every datagram in that form. Any other gets one of the
-//! older forms, which tell a term from bytes by their name, and an ordered datagram by a first argument.
 
 use super::wire::wire_struct;
 use crate::terms::value::Value;
@@ -9,11 +6,11 @@ use core::net::SocketAddr;
 use synod_core::datagrams::{endpoint, octets, read_endpoint};
 use synod_term::{Term, shape};
 
-/// The form of a datagram that is the same in every set-up.
-const WITH_DETAILS: (&str, usize) = ("datagram", 2);
-/// All forms.
-pub(super) const FORMS: [(&str, usize); 5] =
-    [WITH_DETAILS, ("udp", 3), ("datagram", 3), ("udp", 4), ("datagram", 4)];
+/// The name and arity of the trigger.
+pub(super) const DATAGRAM: (&str, usize) = ("datagram", 2);
+/// The forms that records and dead letters of version 0.5.0 may have. They tell a term from bytes by their name, and an ordered
+/// datagram by a first argument.
+const STORED_FORMS: [(&str, usize); 4] = [("udp", 3), ("datagram", 3), ("udp", 4), ("datagram", 4)];
 
 wire_struct! {
     /// A datagram for an agent.
@@ -32,8 +29,6 @@ wire_struct! {
         pub is_term: bool,
         /// What identifies it among the datagrams of agents that answer each other.
         pub fingerprint: u64,
-        /// Whether the program gets it as `datagram(Message, Details)`.
-        pub has_details: bool,
     }
 }
 
@@ -58,19 +53,10 @@ impl Heard {
             true => Value::Encoded(&self.payload),
             false => octets(&self.payload).into(),
         };
-        if self.has_details {
-            let message =
-                if self.is_term { Value::Compound("term", vec![payload]) } else { payload };
-            let origin = Some([&*self.site, &*self.node]);
-            let details = details(endpoint(self.group), endpoint(self.from), origin, place);
-            return Value::Compound("datagram", vec![message, details.into()]);
-        }
-        let (name, group) = match self.is_term {
-            true => ("udp", Term::atom(self.group.to_string())),
-            false => ("datagram", endpoint(self.group)),
-        };
-        let first = place.into_iter().chain([group, endpoint(self.from)]).map(Value::from);
-        Value::Compound(name, first.chain([payload]).collect())
+        let message = if self.is_term { Value::Compound("term", vec![payload]) } else { payload };
+        let origin = Some([&*self.site, &*self.node]);
+        let details = details(endpoint(self.group), endpoint(self.from), origin, place);
+        Value::Compound(DATAGRAM.0, vec![message, details.into()])
     }
 
     /// Returns it as the cause of what its handler sends.
@@ -101,54 +87,34 @@ fn detail<'a>(details: &'a Term, wanted: &str) -> Option<&'a Term> {
     })
 }
 
-/// Reads `ip(A,B,C,D):Port`, `ip6(Text):Port`, or an atom such as the scope of `on(udp(..))`.
+/// Reads `ip(A,B,C,D):Port`, `ip6(Text):Port`, or an atom such as `'239.0.0.2:20005'`.
 pub(super) fn address(term: &Term) -> Option<SocketAddr> {
     if let Term::Atom(scope) = term { scope.parse().ok() } else { read_endpoint(term) }
-}
-
-/// Whether a program that names these forms, each as `name/arity`, gets all datagrams as `datagram(Message, Details)`.
-pub fn wants_details(forms: &[String]) -> bool {
-    forms.iter().any(|it| it == "datagram/2")
 }
 
 /// Whether an encoded argument of `on/1` is an ordered datagram.
 pub fn is_ordered_datagram(term: &[u8]) -> bool {
     let has_position = |it: Term| it.parts().nth(1).and_then(|it| detail(it, "position")).is_some();
     match shape::predicate(term) {
-        Some(WITH_DETAILS) => Term::decode(term).is_ok_and(has_position),
+        Some(DATAGRAM) => Term::decode(term).is_ok_and(has_position),
         form => matches!(form, Some(("udp" | "datagram", 4))),
     }
 }
 
-/// Returns a recorded argument of `on/1` in the form for another program, if it is a datagram in the other form. The older
-/// forms have no site and no node.
-pub(super) fn in_form(term: &[u8], has_details: bool) -> Option<Vec<u8>> {
-    shape::predicate(term)
-        .filter(|it| FORMS.contains(it) && (*it == WITH_DETAILS) != has_details)?;
+/// Returns a stored argument of `on/1` as `datagram/2`, if it has one of the [`STORED_FORMS`]. Those have no site and no node.
+pub(super) fn upgraded(term: &[u8]) -> Option<Vec<u8>> {
+    shape::predicate(term).filter(|it| STORED_FORMS.contains(it))?;
     let Term::Compound(name, mut parts) = Term::decode_spelled(term).ok()? else { return None };
     let last = parts.pop()?;
-    let other = if has_details {
-        let (from, group) = (parts.pop()?, endpoint(address(&parts.pop()?)?));
-        let message = if &*name == "udp" { Term::structure("term", [last]) } else { last };
-        Term::structure("datagram", [message, details(group, from, None, parts.pop())])
-    } else {
-        let [group, from, place] =
-            ["group", "from", "position"].map(|it| detail(&last, it).cloned());
-        let (name, group, payload) = match parts.pop()? {
-            Term::Compound(kind, mut term) if &*kind == "term" => {
-                ("udp", Term::atom(address(&group?)?.to_string()), term.pop()?)
-            }
-            bytes => ("datagram", group?, bytes),
-        };
-        Term::compound(name, place.into_iter().chain([group, from?, payload]).collect()).ok()?
-    };
-    other.encode().ok()
+    let (from, group) = (parts.pop()?, endpoint(address(&parts.pop()?)?));
+    let message = if &*name == "udp" { Term::structure("term", [last]) } else { last };
+    Term::structure(DATAGRAM.0, [message, details(group, from, None, parts.pop())]).encode().ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_term::text::{WriteOptions, write};
+    use synod_term::text::{Dialect, WriteOptions, read, write};
 
     fn text(term: &[u8]) -> String {
         let mut text = String::new();
@@ -158,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_of_datagram_has_both_forms_and_a_record_changes_between_them() {
+    fn a_stored_datagram_becomes_the_trigger_without_its_origin() {
         let term = Term::structure("p", [Term::Var(0), Term::Var(0)]).encode().unwrap();
         let place = Term::structure("-", [17, 3].map(Term::integer));
         let (v4, v6) = ("ip(239,0,0,2):7", r#"ip6("ff02::1"):7"#);
@@ -193,24 +159,21 @@ mod tests {
             ),
         ] {
             let [old, new] = [old, new].map(|it| it.replace('F', "ip(10,1,2,3):999"));
-            let [plain, detailed] = [false, true].map(|has_details| {
-                let heard = Heard {
-                    group: group.parse().unwrap(),
-                    from: "10.1.2.3:999".parse().unwrap(),
-                    node: "n".into(),
-                    site: "s".into(),
-                    payload: payload.cloned().unwrap_or(vec![0, b'a', 255]),
-                    is_term: payload.is_some(),
-                    fingerprint: 0,
-                    has_details,
-                };
-                heard.value(place.cloned()).decode().unwrap().encode().unwrap()
-            });
-            assert_eq!([text(&plain), text(&detailed)], [old, new.replace('O', "site(s),node(n)")]);
-            assert_eq!(text(&in_form(&plain, true).unwrap()), new.replace(",O", ""));
-            assert_eq!(in_form(&detailed, false).as_ref(), Some(&plain));
-            assert_eq!((in_form(&plain, false), in_form(&detailed, true)), (None, None));
-            assert_eq!([&plain, &detailed].map(|it| is_ordered_datagram(it)), [place.is_some(); 2]);
+            let heard = Heard {
+                group: group.parse().unwrap(),
+                from: "10.1.2.3:999".parse().unwrap(),
+                node: "n".into(),
+                site: "s".into(),
+                payload: payload.cloned().unwrap_or(vec![0, b'a', 255]),
+                is_term: payload.is_some(),
+                fingerprint: 0,
+            };
+            let trigger = heard.value(place.cloned()).decode().unwrap().encode().unwrap();
+            let stored = read(&old, Dialect::Scryer).unwrap().encode().unwrap();
+            assert_eq!(text(&trigger), new.replace('O', "site(s),node(n)"));
+            assert_eq!(text(&upgraded(&stored).unwrap()), new.replace(",O", ""));
+            assert_eq!(upgraded(&trigger), None);
+            assert_eq!([&stored, &trigger].map(|it| is_ordered_datagram(it)), [place.is_some(); 2]);
         }
     }
 }

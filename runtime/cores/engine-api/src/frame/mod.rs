@@ -59,7 +59,7 @@ pub use from_engine::{
     Answer, Binding, Called, Declaration, End, Export, Failed, FromEngine, Loaded, MemberResult,
     Mode, Reading, Reads, Renewal, Run, Wanted,
 };
-pub use heard::{Cause, Heard, is_ordered_datagram, wants_details};
+pub use heard::{Cause, Heard, is_ordered_datagram};
 pub use passes::{KnownPasses, LeadingCall, Pass, Passes};
 pub use problem::{Problem, ProblemKind, Severity};
 pub use shared::{Changes, GoalText, Level, Position, SourceFile};

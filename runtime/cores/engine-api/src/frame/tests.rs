@@ -11,7 +11,6 @@ fn heard() -> Heard {
         payload: vec![0, 255],
         is_term: false,
         fingerprint: u64::MAX,
-        has_details: true,
     }
 }
 
@@ -166,7 +165,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 records: true,
                 letters: false,
                 datagrams: true,
-                datagram_forms: vec!["udp/3".into()],
+                names_datagram: true,
                 events: Some(vec!["open/1".into()]),
                 handlers: vec![vec![0x80]],
                 schedules: vec![vec![0x80]],

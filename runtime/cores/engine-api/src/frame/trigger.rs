@@ -1,7 +1,7 @@
 //! The table of triggers. A row has a trigger's fields, the term that `on/1` is called with, its [`Source`], and the
 //! [`Properties`] in which it differs from the default. The name `_` stands for the only argument itself.
 
-use super::heard::{FORMS, Heard, in_form};
+use super::heard::{DATAGRAM, Heard, upgraded};
 use super::shared::Position;
 use super::wire::{wire_enum, wire_struct};
 use crate::terms::value::Value::{self, Encoded};
@@ -253,7 +253,7 @@ impl Trigger {
     pub fn indicators() -> impl Iterator<Item = (&'static str, u32)> {
         let own = TERMS.iter().map(|(name, arguments)| (*name, arguments.len() as u32));
         own.filter(|(name, _)| *name != "_")
-            .chain(FORMS.map(|(name, arity)| (name, arity as u32)))
+            .chain([(DATAGRAM.0, DATAGRAM.1 as u32)])
             .chain(OF_CAPABILITIES.iter().copied())
             .chain([END_OF_WORKFLOW])
     }
@@ -266,18 +266,12 @@ impl Trigger {
         }
     }
 
-    /// Gives a datagram the form that a program has clauses for.
-    pub fn set_form(&mut self, has_details: bool) {
-        match self {
-            Self::Datagram { heard } | Self::OrderedDatagram { heard, .. } => {
-                heard.has_details = has_details;
-            }
-            Self::Recorded { term, .. } | Self::PastHandler { term, .. } => {
-                if let Some(other) = in_form(term, has_details) {
-                    *term = other;
-                }
-            }
-            _ => {}
+    /// Gives a datagram that version 0.5.0 has recorded the form that programs have clauses for.
+    pub fn upgrade(&mut self) {
+        if let Self::Recorded { term, .. } | Self::PastHandler { term, .. } = self
+            && let Some(new) = upgraded(term)
+        {
+            *term = new;
         }
     }
 

@@ -90,7 +90,6 @@ pub(super) fn program(world: &World) -> Program {
         letters,
         events: true,
         datagrams: false,
-        wants_details: false,
         start: None,
     }
 }
