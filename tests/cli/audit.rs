@@ -9,11 +9,11 @@ fn each_change_of_a_fact_is_told_with_its_event() {
     let world = World::new();
     let node = world.up_with("shop", SHOP);
     for (item, n) in [("tea", 7), ("coffee", 1), ("tea", 2), ("tea", 4)] {
-        world.run_ok(["broadcast", "--as", "ann", &format!("arrived({item}, {n})")]);
+        world.run_ok(["broadcast", "--sender", "ann", &format!("arrived({item}, {n})")]);
         node.wait_query("shop", &format!("stock({item}, N), N >= {n}"));
     }
     node.wait_query("shop", "stock(tea, 13)");
-    world.run_ok(["transact", "--as", "bob", "sell(tea, 3)"]);
+    world.run_ok(["transact", "--sender", "bob", "sell(tea, 3)"]);
 
     // By an independent way: all that was done, and the facts picked from it.
     let all = json_lines(&world.run_ok(["log", "show", "--json"]));

@@ -61,7 +61,7 @@ fn terms_from_stdin_have_comments_and_arguments() {
 fn what_is_exported_is_broadcast_again_as_the_same() {
     let world = World::new();
     let node = world.up(&[]);
-    EVENTS.iter().for_each(|event| drop(world.run_ok(["broadcast", "--as", "=me", event])));
+    EVENTS.iter().for_each(|event| drop(world.run_ok(["broadcast", "--sender", "=me", event])));
     // What is refused is not exported.
     assert_eq!(world.run(["broadcast", "X"]).code, 2);
     let expected = events(&world);

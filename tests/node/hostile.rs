@@ -62,11 +62,11 @@ fn names_and_terms_that_nobody_can_use_are_refused() {
     for (args, why) in [
         (["module", "publish", "../../m", &text], "is not a valid module name"),
         (["module", "publish", "m", &empty], "has no text"),
-        (["broadcast", "X", "--as", "me"], "X is a variable"),
-        (["broadcast", "deposit(Ann, 1)", "--as", "me"], "a name is 'Ann'"),
-        (["broadcast", "deposit([_], 1)", "--as", "me"], "_ is a variable"),
+        (["broadcast", "X", "--sender", "me"], "X is a variable"),
+        (["broadcast", "deposit(Ann, 1)", "--sender", "me"], "a name is 'Ann'"),
+        (["broadcast", "deposit([_], 1)", "--sender", "me"], "_ is a variable"),
         (["publish", "news", "deposit(_Ann, 1)", "--json"], "_Ann is a variable"),
-        (["broadcast", "x", "--as", ""], "label must have 1 to"),
+        (["broadcast", "x", "--sender", ""], "label must have 1 to"),
         (["query", "true", "--limit", "0"], "--limit"),
     ] {
         let ran = world.run(args);

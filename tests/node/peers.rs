@@ -185,7 +185,7 @@ fn gossip_goes_to_every_node_once() {
         b.run_ok(["transact", &format!("spread(paper({n}))"), "--agent", "asker"]);
         a.run(["query", "heard(asker, paper(_))", "--agent", "shop"]).code == 0
     });
-    b.run_ok(["publish", "news", "last(1)", "--as", "editor"]);
+    b.run_ok(["publish", "news", "last(1)", "--sender", "editor"]);
     let mut received = Vec::new();
     while received.last().is_none_or(|line: &String| !line.contains("last")) {
         received.push(listener.line());
@@ -221,7 +221,7 @@ fn a_stranger_is_heard_only_on_request_and_never_as_a_member() {
     run(a, "open", &open.replace("heard", "told"), alpha);
     let tell = |from: &World, term: &str, agent: &str, goal: &str| {
         wait_for(goal, || {
-            from.run_ok(["publish", "news", term, "--as", "boss"]);
+            from.run_ok(["publish", "news", term, "--sender", "boss"]);
             !alpha.query(agent, goal).is_empty()
         });
     };
@@ -234,7 +234,7 @@ fn a_stranger_is_heard_only_on_request_and_never_as_a_member() {
 
     let mut client = Process::start(a.command(["subscribe", "sport", "--count", "1"]), false);
     wait_for("gossip to reach a client", || {
-        outside.run_ok(["publish", "sport", "goal", "--as", "boss"]);
+        outside.run_ok(["publish", "sport", "goal", "--sender", "boss"]);
         !is_running(client.pid())
     });
     assert_eq!(client.line(), format!("stranger {id} as boss@zeta: goal"));

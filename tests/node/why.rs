@@ -76,7 +76,7 @@ fn swi_prolog_explains_them_alike() {
 fn each_fact_has_the_writer_of_its_own_copy() {
     let world = World::on_loopback();
     let node = world.up_with("till", TILL);
-    let write = |label, goal| world.run_ok(["transact", "--as", label, goal]);
+    let write = |label, goal| world.run_ok(["transact", "--sender", label, goal]);
     let writers = |args: &[&str]| fields(&told(&world, args).1, "fact", "/written/by");
     write("ann", "assertz(rate(1))");
     write("bob", "assertz(rate(1))");

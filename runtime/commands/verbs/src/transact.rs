@@ -4,7 +4,7 @@ use super::answers::{self, GoalError};
 use super::last_index::LastIndex;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
-use super::user_args::{UserArgs, has_users};
+use super::user_args::UserArgs;
 use clap::Args;
 use synod_api::{
     AbortRequest, Code, GoalEvent, GoalRequest, Once, Outcome, SessionOpened, SessionRequest,
@@ -15,17 +15,11 @@ use synod_cli::{CallError, Client, Failure, Global, Verb, Verdict, say};
 /// The number of the only proposal in the session of a verb.
 pub(crate) const FIRST_SEQ: u64 = 1;
 
-/// The flag `--as`.
+/// The flag `--sender`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct LabelArg {
-    /// Name to send as, which handlers see as the sender
-    #[arg(
-        long = "as",
-        env = "SYNOD_AS",
-        value_name = "NAME",
-        default_value = "cli",
-        hide_env = true
-    )]
+    /// Name to send as, which handlers and the log show as the sender
+    #[arg(long = "sender", value_name = "NAME", default_value = "cli")]
     pub(crate) label: String,
 }
 
@@ -76,8 +70,6 @@ pub static TRANSACT: Verb = Verb {
 ///
 /// Commits all of the goal's writes or none, and prints the answer as `synod query` does. If the goal fails or calls
 /// refuse/1, nothing is written and the command exits with 1.
-///
-/// If the program exports nothing to(users), or the token is below admin, --as without --claim means --sender.
 #[derive(Debug, Args)]
 pub(crate) struct Transact {
     /// Prolog goal, as you would type it at the toplevel
@@ -87,9 +79,8 @@ pub(crate) struct Transact {
     agent: Option<String>,
     #[command(flatten)]
     space: SpaceArg,
-    /// Name to send as, which handlers and the log show as the sender
-    #[arg(long, env = "SYNOD_AS", value_name = "NAME", default_value = "cli", hide_env = true)]
-    sender: String,
+    #[command(flatten)]
+    sender: LabelArg,
     #[command(flatten)]
     args: TextArgs,
     #[command(flatten)]
@@ -101,13 +92,8 @@ impl Transact {
         let client = global.client()?;
         let (space, info) = self.space.for_goal(&client, self.agent.as_deref()).await?;
         let mut last_index = LastIndex::load(global, &info);
-        let mut act_as = self.user.into_request();
-        // Released versions take `--as` for the sender. A user's name must not become one, since `forget` cannot erase senders.
-        let is_sender = act_as.as_ref().is_some_and(|it| it.claims.is_empty())
-            && !has_users(&client, &info.name, self.agent.as_deref()).await?;
-        let label = act_as.take_if(|_| is_sender).map_or(self.sender, |it| it.user);
-        let mut once = open_session(&client, &space, &LabelArg { label }).await?;
-        let mut request = GoalRequest {
+        let once = open_session(&client, &space, &self.sender).await?;
+        let request = GoalRequest {
             goal: self.goal,
             agent: self.agent,
             space: space.space.clone(),
@@ -115,21 +101,10 @@ impl Transact {
             seen_index: last_index.get().max(info.index),
             once: Some(once),
             bindings: self.args.into_bindings(),
-            act_as,
+            act_as: self.user.into_request(),
             ..GoalRequest::default()
         };
         let mut events = client.post_events("/v1/transact", &request).await;
-        // Only administrators act as users. For other tokens the flag keeps its released meaning.
-        if matches!(&events, Err(CallError::ErrorReply(it)) if it.code == Code::Forbidden)
-            && let Some(named) = request.act_as.take_if(|it| it.claims.is_empty())
-        {
-            say(format_args!(
-                "synod: --as only names the sender, since the token is not an admin's"
-            ));
-            once = open_session(&client, &space, &LabelArg { label: named.user }).await?;
-            request.once = Some(once);
-            events = client.post_events("/v1/transact", &request).await;
-        }
         let mut read = Vec::new();
         if client.has_resent() {
             while let Ok(stream) = &mut events
@@ -159,11 +134,6 @@ impl Transact {
         let Some(ended) = ended else { return Ok(Verdict::No) };
         if global.verbosity() > 0 && ended.verdict == Verdict::Yes {
             say(format_args!("synod: committed at index {}", ended.index));
-        }
-        if is_sender && ended.verdict == Verdict::No {
-            say(format_args!(
-                "synod: --as has only named the sender, since the program exports nothing to(users)"
-            ));
         }
         if ended.verdict == Verdict::No {
             super::no_answer::explain(global, &client, &request).await;
