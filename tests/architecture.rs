@@ -481,9 +481,7 @@ fn the_client_and_the_clusters_page_ask_for_the_npm_packages_that_are_tested() {
         assert_eq!(Some(version), tested.get(name), "{name}");
     }
     for (name, accepted) in listed("clients/js", "peerDependencies") {
-        // The versions before the last are those that users of an earlier release may have.
-        let newest = accepted.rsplit(" || ").next();
-        assert_eq!(newest, page.get(&name).map(String::as_str), "{name}");
+        assert_eq!(Some(&accepted), page.get(&name), "{name}");
     }
 }
 

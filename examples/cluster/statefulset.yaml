@@ -49,8 +49,6 @@ spec:
       securityContext: { fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
       # A stopping node drains for up to 20 s (--drain), and then hands over its work.
       terminationGracePeriodSeconds: 45
-      # Otherwise a Service named synod would set SYNOD_PORT, which is the variable of a flag.
-      enableServiceLinks: false
       # Two replicas on one machine are lost together, and the quorum with them. These rules are preferences, so that the
       # example also starts on a single machine. With three or more, require the first.
       affinity:

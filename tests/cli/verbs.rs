@@ -237,14 +237,14 @@ fn errors_are_one_line_that_says_what_to_do() {
 }
 
 #[test]
-fn flags_come_from_the_environment_too() {
+fn settings_come_from_the_environment_too() {
     let world = World::new();
     let _node = world.up_with("shop", SHOP);
     let query = |name: &str, value: &str| {
         let output = world.command(["query", "member(X, [1, 2])"]).env(name, value).output();
         RunOutput::from(output.unwrap())
     };
-    assert_eq!(query("SYNOD_LIMIT", "1").stdout, "X = 1.\n");
+    assert_eq!(query("SYNOD_LIMIT", "1").stdout, "X = 1.\nX = 2.\n");
     assert_eq!(query("SYNOD_AGENT", "shop").stdout, "X = 1.\nX = 2.\n");
     assert!(query("SYNOD_AGENT", "nobody").stderr.contains("nobody"));
     for (value, is_json) in [("true", true), ("1", true), ("0", false), ("no", false), ("", false)]

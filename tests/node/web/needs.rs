@@ -74,19 +74,6 @@ fn a_replica_without_a_permission_leaves_the_agent_alone_and_work_waits() {
 }
 
 #[test]
-fn a_secret_that_is_not_beside_the_settings_file_is_looked_for_in_the_working_folder() {
-    let (world, working, provider) = (World::new(), World::new(), Provider::new(|_| "200 OK"));
-    working.program("pay.key", "secret");
-    let settings = "allow-http = [\"127.0.0.1\"]\nsecret = [\"pay=@pay.key\"]\n";
-    let mut up = world.command(["up", "--config", &world.program("node.toml", settings)]);
-    up.current_dir(working.path());
-    let node = Node::start(up, &world.data);
-    world.run_ok(["deploy", &shop(&world, &provider, ":- agent(needs([secret(pay)])).")]);
-    node.broadcast("pay(1)");
-    is_paid(&world, 1);
-}
-
-#[test]
 fn declared_needs_are_checked_on_both_engines_and_granted_by_the_settings_file() {
     let test = "declared_needs_are_checked_on_both_engines_and_granted_by_the_settings_file";
     let (world, provider) = (World::new(), Provider::new(|_| "200 OK"));

@@ -20,9 +20,7 @@ use synod_api::clock::unix_micros;
 use synod_api::rfc3339;
 use synod_cli::client::block_on;
 use synod_cli::table::{Table, bytes};
-use synod_cli::{
-    Client, Failure, Global, Out, Progress, Signals, Verb, Verdict, encode, say, units,
-};
+use synod_cli::{Client, Failure, Global, Out, Progress, Signals, Verb, Verdict, encode, say};
 use synod_core::log;
 use synod_space::{SyncedEnd, closed_index};
 use synod_store::FsDisk;
@@ -62,10 +60,10 @@ struct Backup {
     #[arg(required = true)]
     to: Option<PathBuf>,
     /// Back up only this space
-    #[arg(long, env = "SYNOD_BACKUP_SPACE", value_name = "NAME", hide_env = true)]
+    #[arg(long, value_name = "NAME")]
     space: Option<String>,
     /// Write a full backup to the folder, which does not depend on earlier files
-    #[arg(long, env = "SYNOD_FULL", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     full: bool,
     #[command(subcommand)]
     action: Option<Action>,
@@ -97,17 +95,10 @@ struct Restore {
     #[arg(long, env = "SYNOD_NODE", value_name = "NAME", hide_env = true)]
     node: Option<String>,
     /// Which agents start with the new node
-    #[arg(
-        long,
-        env = "SYNOD_AGENTS",
-        value_name = "WHICH",
-        hide_env = true,
-        value_enum,
-        default_value_t
-    )]
+    #[arg(long, value_name = "WHICH", value_enum, default_value_t)]
     agents: Which,
     /// Skip the log entries before the newest snapshots; faster for long logs
-    #[arg(long, env = "SYNOD_RECENT", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     recent: bool,
 }
 

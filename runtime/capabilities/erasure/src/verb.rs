@@ -3,7 +3,7 @@
 use clap::Args;
 use synod_api::{AgentBehind, ForgetRequest, Forgotten, Unsealed};
 use synod_cli::client::block_on;
-use synod_cli::{Failure, Global, Verb, Verdict, say, units};
+use synod_cli::{Failure, Global, Verb, Verdict, say};
 
 pub(super) const FORGET: Verb = Verb {
     path: &["forget"],
@@ -32,10 +32,10 @@ struct Forget {
     /// Subject or user to erase, such as `erika` or `person(erika)`
     subject: String,
     /// Destroy the key even if this node knows nothing of the subject, for data in backups or other members' logs
-    #[arg(long, env = "SYNOD_FORGET_FORCE", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     force: bool,
     /// Erase the subject's pending work too, without running it or its compensations
-    #[arg(long, env = "SYNOD_FORGET_ABANDON", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     abandon: bool,
     /// Space to use [default: see `synod space default`]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]

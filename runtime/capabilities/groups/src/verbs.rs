@@ -29,7 +29,7 @@ enum Group {
         #[command(flatten)]
         name: Name,
         /// Address at which other members reach your program; any text
-        #[arg(long, env = "SYNOD_ADDRESS", value_name = "TEXT", hide_env = true)]
+        #[arg(long, value_name = "TEXT")]
         address: Option<String>,
     },
     /// Leave a group

@@ -35,10 +35,10 @@ pub(crate) const REGISTERED: Verb = Verb {
 #[serde(deny_unknown_fields)]
 struct Asked {
     /// List only this namespace; Synod nodes use the namespace synod
-    #[arg(long, env = "SYNOD_NAMESPACE", value_name = "NAME", hide_env = true)]
+    #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
     /// Maximum number of peers to list, up to 10000 [default: 100]
-    #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
+    #[arg(long, value_name = "N")]
     limit: Option<usize>,
 }
 

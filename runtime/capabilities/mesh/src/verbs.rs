@@ -86,22 +86,22 @@ struct Add {
     space: Option<String>,
     /// This host's address; the first member may also set the range, as in 10.10.10.1/24 [default: the lowest free
     /// address]
-    #[arg(long, env = "SYNOD_IP", value_name = "A", hide_env = true)]
+    #[arg(long, value_name = "A")]
     ip: Option<String>,
     /// Give other members access to a subnet behind this host, such as 192.168.5.0/24; may be repeated
-    #[arg(long, env = "SYNOD_ROUTE", value_name = "RANGE", hide_env = true)]
+    #[arg(long, value_name = "RANGE")]
     route: Vec<String>,
     /// Use the routes that other members offer with --route
-    #[arg(long, env = "SYNOD_ACCEPT_ROUTES", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     accept: bool,
     /// Name of the network device [default: syn- plus the network's name]
-    #[arg(long, env = "SYNOD_DEV", value_name = "NAME", hide_env = true)]
+    #[arg(long, value_name = "NAME")]
     dev: Option<String>,
     /// UDP port, or a range from which to pick a free port [default: the port of the node's other networks, or any]
-    #[arg(long, env = "SYNOD_NET_PORT", value_name = "P[-Q]", hide_env = true)]
+    #[arg(long, value_name = "P[-Q]")]
     port: Option<String>,
     /// Never use direct paths: send all packets through the connections between the nodes
-    #[arg(long, env = "SYNOD_RELAY_ONLY", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     relay_only: bool,
 }
 
@@ -110,7 +110,7 @@ struct Show {
     /// Name of the network
     name: String,
     /// Only check whether this member (an address or node name) responds; the exit status is the result
-    #[arg(long, env = "SYNOD_CHECK", value_name = "IP", hide_env = true)]
+    #[arg(long, value_name = "IP")]
     check: Option<String>,
 }
 
@@ -119,7 +119,7 @@ struct Ping {
     /// Node name, or the member's address in a network
     to: String,
     /// Number of pings to send, one per second
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", hide_env = true, default_value_t = 4)]
+    #[arg(long, value_name = "N", default_value_t = 4)]
     count: u64,
 }
 
@@ -128,22 +128,22 @@ struct Set {
     /// Name of the network
     name: String,
     /// New address of this host
-    #[arg(long, env = "SYNOD_IP", value_name = "A", hide_env = true)]
+    #[arg(long, value_name = "A")]
     ip: Option<String>,
     /// Replace the subnets behind this host that other members may reach, or `none`; may be repeated
-    #[arg(long, env = "SYNOD_ROUTE", value_name = "RANGE", hide_env = true)]
+    #[arg(long, value_name = "RANGE")]
     route: Vec<String>,
     /// Whether to use the routes that other members offer
-    #[arg(long, env = "SYNOD_ACCEPT_ROUTES", value_name = "YES", hide_env = true, value_parser = ["yes", "no"])]
+    #[arg(long, value_name = "YES", value_parser = ["yes", "no"])]
     accept: Option<String>,
     /// New name of the network device
-    #[arg(long, env = "SYNOD_DEV", value_name = "NAME", hide_env = true)]
+    #[arg(long, value_name = "NAME")]
     dev: Option<String>,
     /// New UDP port, or a range from which to pick a free port
-    #[arg(long, env = "SYNOD_NET_PORT", value_name = "P[-Q]", hide_env = true)]
+    #[arg(long, value_name = "P[-Q]")]
     port: Option<String>,
     /// Whether to avoid direct paths and send all packets through the connections between the nodes
-    #[arg(long, env = "SYNOD_RELAY_ONLY", value_name = "YES", hide_env = true, value_parser = ["yes", "no"])]
+    #[arg(long, value_name = "YES", value_parser = ["yes", "no"])]
     relay_only: Option<String>,
 }
 
@@ -152,10 +152,10 @@ struct KeyArgs {
     /// Name of the network
     name: String,
     /// Lifetime of each key from now on, such as 7d
-    #[arg(long, env = "SYNOD_VALID", value_name = "TIME", hide_env = true, value_parser = units::milliseconds_with_unit)]
+    #[arg(long, value_name = "TIME", value_parser = units::milliseconds_with_unit)]
     valid: Option<u64>,
     /// Rotate the key now
-    #[arg(long, env = "SYNOD_NOW", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     now: bool,
 }
 
@@ -168,10 +168,10 @@ struct Export {
     /// Address or host name at which the device reaches this host [default: the node's first listen address]
     ///
     /// Add a port if a router forwards a different one.
-    #[arg(long, env = "SYNOD_AT", value_name = "HOST", hide_env = true)]
+    #[arg(long, value_name = "HOST")]
     at: Option<String>,
     /// Remove the guest device from the network
-    #[arg(long, env = "SYNOD_REMOVE", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     remove: bool,
 }
 

@@ -14,11 +14,10 @@ const SHOWN_SENDERS: usize = 3;
 #[derive(Debug, Args)]
 pub(super) struct ScanArgs {
     /// Network interface to listen on
-    #[arg(long, env = "SYNOD_LAN", hide_env = true, value_name = "INTERFACE")]
+    #[arg(long, value_name = "INTERFACE")]
     lan: String,
     /// How long to listen; use the devices and their apps during this time
-    #[arg(long, env = "SYNOD_SCAN_TIME", hide_env = true, value_name = "TIME", default_value = "10s",
-          value_parser = units::milliseconds)]
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = units::milliseconds)]
     time: u64,
 }
 

@@ -101,77 +101,43 @@ pub(crate) struct Add {
     #[arg(
         long,
         required_unless_present_any = ["broadcast", "preset"],
-        env = "SYNOD_GROUP",
-        hide_env = true,
         value_name = "G",
         value_delimiter = ',',
         value_parser = range
     )]
     group: Vec<Range>,
     /// Port to carry for each group, a range such as 5004-5007, or `any`; may be repeated
-    #[arg(
-        long,
-        required_unless_present = "preset",
-        env = "SYNOD_PORT",
-        hide_env = true,
-        value_name = "P[-Q]",
-        value_delimiter = ','
-    )]
+    #[arg(long, required_unless_present = "preset", value_name = "P[-Q]", value_delimiter = ',')]
     port: Vec<String>,
     /// Carry the groups and ports of mdns, ssdp, wsd (WS-Discovery), wol (Wake-on-LAN) or swi (SWI-Prolog); may be
     /// repeated
-    #[arg(long, env = "SYNOD_PRESET", hide_env = true, value_name = "NAME", value_delimiter = ',',
-          value_parser = Preset::named)]
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = Preset::named)]
     preset: Vec<&'static Preset>,
     /// Serve all devices on this interface's LAN; needs --space or --peer; may be repeated
     ///
     /// The devices need no changes.
-    #[arg(
-        long,
-        env = "SYNOD_LAN",
-        hide_env = true,
-        value_name = "INTERFACE",
-        value_delimiter = ','
-    )]
+    #[arg(long, value_name = "INTERFACE", value_delimiter = ',')]
     #[arg(help_heading = "LAN")]
     lan: Vec<String>,
     /// Unused LAN addresses at which remote devices appear, such as 192.168.1.200-192.168.1.239
     ///
     /// Give one range for each --lan. Sites that have routes to each other need no aliases.
-    #[arg(long, env = "SYNOD_ALIAS", hide_env = true, value_name = "RANGE", value_delimiter = ',')]
+    #[arg(long, value_name = "RANGE", value_delimiter = ',')]
     #[arg(help_heading = "LAN", hide_short_help = true)]
     alias: Vec<String>,
     /// Let other sites reach all ports of this LAN device, or range, even before it has sent anything; may be repeated
-    #[arg(
-        long,
-        env = "SYNOD_DEVICE",
-        hide_env = true,
-        value_name = "ADDRESS",
-        value_delimiter = ','
-    )]
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     #[arg(help_heading = "LAN", hide_short_help = true)]
     device: Vec<String>,
     /// Keep this LAN device out of the tunnel: a MAC address, an address, a range, or `all`; may be repeated
-    #[arg(
-        long,
-        env = "SYNOD_TUNNEL_EXCLUDE",
-        hide_env = true,
-        value_name = "DEVICE",
-        value_delimiter = ','
-    )]
+    #[arg(long, value_name = "DEVICE", value_delimiter = ',')]
     #[arg(help_heading = "LAN", hide_short_help = true)]
     exclude: Vec<String>,
     /// Let other sites reach only this port of LAN devices, such as 631 or 80/tcp; may be repeated [default: those
     /// that each announces]
     ///
     /// `synod tunnel allow` and `synod tunnel exclude` change the rules later, also for single devices.
-    #[arg(
-        long,
-        env = "SYNOD_ALLOW_PORT",
-        hide_env = true,
-        value_name = "PORT",
-        value_delimiter = ','
-    )]
+    #[arg(long, value_name = "PORT", value_delimiter = ',')]
     #[arg(help_heading = "LAN", hide_short_help = true)]
     allow_port: Vec<String>,
     /// Limit the tunnel to the nodes that have this key, as the first host has printed it [default: a new key]
@@ -179,69 +145,63 @@ pub(crate) struct Add {
     #[arg(help_heading = "Access")]
     key: Option<String>,
     /// Let every node that can connect hear and send the tunnel's datagrams
-    #[arg(long, env = "SYNOD_TUNNEL_OPEN", hide_env = true)]
+    #[arg(long)]
     #[arg(help_heading = "Access", hide_short_help = true)]
     open: bool,
     /// Limit the tunnel to the members of this space [default: the space of --order]
-    #[arg(long, env = "SYNOD_TUNNEL_SPACE", hide_env = true, value_name = "SPACE")]
+    #[arg(long, value_name = "SPACE")]
     #[arg(help_heading = "Access")]
     space: Option<String>,
     /// Also carry UDP broadcasts to the tunnel's ports
-    #[arg(long, env = "SYNOD_TUNNEL_BROADCAST", hide_env = true)]
+    #[arg(long)]
     broadcast: bool,
     /// Also carry datagrams sent on the loopback interface (lo), which otherwise stay on this host
-    #[arg(long, env = "SYNOD_TUNNEL_LO", hide_env = true)]
+    #[arg(long)]
     #[arg(hide_short_help = true)]
     lo: bool,
     /// How to capture datagrams: mirror, redirect, join or lo [default: the first that works]
     ///
     /// mirror and redirect need CAP_NET_ADMIN and CAP_NET_RAW.
-    #[arg(long, env = "SYNOD_CAPTURE", hide_env = true, value_name = "HOW", default_value = "auto",
+    #[arg(long, value_name = "HOW", default_value = "auto",
           hide_default_value = true, value_parser = capture)]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     capture: String,
     /// How to send datagrams: streams (one to each peer) or gossip (peers forward them; needs --open) [default: UDP
     /// where it gets through, else streams; with --open, gossip if there are more than 16 peers]
-    #[arg(long, env = "SYNOD_CARRY", hide_env = true, value_name = "HOW", default_value = "auto",
+    #[arg(long, value_name = "HOW", default_value = "auto",
           hide_default_value = true, value_parser = ["auto", "streams", "gossip"])]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     carry: String,
     /// Time-to-live of the datagrams delivered on this host; 0 keeps the sender's value
-    #[arg(long, env = "SYNOD_TTL", hide_env = true, value_name = "N", default_value_t = 0)]
+    #[arg(long, value_name = "N", default_value_t = 0)]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     ttl: u8,
     /// Close a sender's stand-ins after it has been silent for this long [default: 1h]
     ///
     /// With --lan, a device stays reachable for this long after its last traffic; by default, while it answers ARP.
-    #[arg(long, env = "SYNOD_IDLE", hide_env = true, value_name = "TIME", value_parser = units::milliseconds)]
+    #[arg(long, value_name = "TIME", value_parser = units::milliseconds)]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     idle: Option<u64>,
     /// Limit the tunnel to the peer with this id; may be repeated
-    #[arg(
-        long,
-        env = "SYNOD_TUNNEL_PEER",
-        hide_env = true,
-        value_name = "ID",
-        value_delimiter = ','
-    )]
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
     #[arg(help_heading = "Access")]
     peer: Vec<String>,
     /// Also carry TCP connections to stand-ins on this port, a range such as 9000-9010, or `any`; may be repeated
     ///
     /// Every peer of the tunnel can then reach this host's programs on these ports.
-    #[arg(long, env = "SYNOD_TCP", hide_env = true, value_name = "P[-Q]", value_delimiter = ',')]
+    #[arg(long, value_name = "P[-Q]", value_delimiter = ',')]
     #[arg(hide_short_help = true)]
     tcp: Vec<String>,
     /// Also append each datagram that this host sends to this space, as an event
     ///
     /// Each datagram is appended at most once, and all agents of the space see the same order.
-    #[arg(long, env = "SYNOD_ORDER", hide_env = true, value_name = "SPACE")]
+    #[arg(long, value_name = "SPACE")]
     #[arg(hide_short_help = true)]
     order: Option<String>,
     /// Name of this site, which handlers of its datagrams are told [default: the node's name]
     ///
     /// Give all boxes of one LAN the same name.
-    #[arg(long, env = "SYNOD_SITE", hide_env = true, value_name = "NAME")]
+    #[arg(long, value_name = "NAME")]
     #[arg(hide_short_help = true)]
     site: Option<String>,
 }
@@ -252,10 +212,10 @@ struct Change {
     #[command(flatten)]
     options: Add,
     /// Take the given options away
-    #[arg(long, env = "SYNOD_TUNNEL_REMOVE", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     remove: bool,
     /// Switch on a tunnel that a restore has switched off
-    #[arg(long, env = "SYNOD_TUNNEL_ON", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     on: bool,
 }
 

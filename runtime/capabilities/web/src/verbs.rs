@@ -53,7 +53,7 @@ enum Web {
 #[derive(Debug, Args)]
 struct MakeToken {
     /// What the token may do; each role includes the previous ones
-    #[arg(long, env = "SYNOD_ROLE", value_enum, hide_env = true)]
+    #[arg(long, value_enum)]
     role: Role,
     /// Limit the token to this space; it is then valid on all members of the space
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
@@ -62,8 +62,7 @@ struct MakeToken {
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     /// Lifetime of the token, such as 30d [default: until it is revoked]
-    #[arg(long, env = "SYNOD_VALID", value_name = "TIME", hide_env = true,
-          value_parser = units::milliseconds_with_unit)]
+    #[arg(long, value_name = "TIME", value_parser = units::milliseconds_with_unit)]
     valid: Option<u64>,
 }
 
@@ -73,7 +72,7 @@ struct MakeToken {
 #[derive(Debug, Args)]
 struct Open {
     /// Role of the console's token
-    #[arg(long, env = "SYNOD_ROLE", value_enum, default_value = "admin", hide_env = true)]
+    #[arg(long, value_enum, default_value = "admin")]
     role: Role,
 }
 
@@ -83,10 +82,10 @@ struct MakeJwt {
     /// Name of the user
     user: String,
     /// Add a claim with a text value, or with any value as NAME:=JSON; may be repeated
-    #[arg(long, env = "SYNOD_CLAIM", value_name = "NAME=TEXT", hide_env = true, value_parser = units::claim)]
+    #[arg(long, value_name = "NAME=TEXT", value_parser = units::claim)]
     claim: Vec<(String, Value)>,
     /// Lifetime of the JWT, with a unit
-    #[arg(long, env = "SYNOD_VALID", value_name = "TIME", hide_env = true, default_value = "12h", value_parser = units::milliseconds_with_unit)]
+    #[arg(long, value_name = "TIME", default_value = "12h", value_parser = units::milliseconds_with_unit)]
     valid: u64,
 }
 

@@ -35,11 +35,10 @@ const PRINTED: u64 = 10_000;
 #[derive(Debug, Args)]
 pub(crate) struct Call {
     /// Number of concurrent clients
-    #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 64, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 64)]
     clients: usize,
     /// Number of calls over which memory use is compared
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "100k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "100k", value_parser = units::count)]
     count: u64,
 }
 

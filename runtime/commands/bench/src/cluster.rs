@@ -29,21 +29,19 @@ const SETTLE_TIME: Duration = Duration::from_secs(15);
 #[derive(Debug, Args)]
 pub(crate) struct Cluster {
     /// Number of nodes
-    #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 3, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 3)]
     nodes: usize,
     /// Number of events and of facts to write one at a time
-    #[arg(long, env = "SYNOD_SINGLE", value_name = "N", default_value = "4k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "4k", value_parser = units::count)]
     single: u64,
     /// Number of events to write with many in flight; a tenth as many facts are
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "400k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "400k", value_parser = units::count)]
     count: u64,
     /// Number of writes in flight at once
-    #[arg(long, env = "SYNOD_IN_FLIGHT", value_name = "N", default_value_t = 500, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 500)]
     in_flight: usize,
     /// Number of times to kill the leader
-    #[arg(long, env = "SYNOD_KILLS", value_name = "N", default_value_t = 5, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 5)]
     kills: u32,
 }
 

@@ -16,7 +16,7 @@ const WORKS: [&str; 6] = ["recursion", "lists", "text", "clpfd", "tables", "asse
 #[derive(Debug, Args)]
 pub(crate) struct Compute {
     /// Number of alternating runs of each goal on each side; the fastest run counts
-    #[arg(long, env = "SYNOD_ROUNDS", value_name = "N", default_value_t = 5, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 5)]
     rounds: u64,
 }
 

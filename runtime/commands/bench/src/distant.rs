@@ -26,12 +26,10 @@ const EVENTS_PER_COMMAND: u64 = 20;
 #[derive(Debug, Args)]
 pub(crate) struct Distant {
     /// Number of transactions of each kind; 20 times as many events are sent
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "3k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "3k", value_parser = units::count)]
     count: u64,
     /// Round-trip time between two nodes
-    #[arg(long, env = "SYNOD_ROUND_TRIP", value_name = "TIME", default_value = "40ms",
-          value_parser = units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "40ms", value_parser = units::milliseconds)]
     round_trip: u64,
     #[command(flatten)]
     engine: EngineArg,

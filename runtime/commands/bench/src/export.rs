@@ -22,12 +22,10 @@ const MB: f64 = 1e6;
 #[derive(Debug, Args)]
 pub(crate) struct Export {
     /// Number of log entries
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "2M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "2M", value_parser = units::count)]
     count: u64,
     /// Size in bytes of the event in each entry
-    #[arg(long, env = "SYNOD_EVENT", value_name = "SIZE", default_value = "200",
-          value_parser = units::bytes, hide_env = true)]
+    #[arg(long, value_name = "SIZE", default_value = "200", value_parser = units::bytes)]
     event: u64,
 }
 

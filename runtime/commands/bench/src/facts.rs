@@ -34,8 +34,7 @@ pub(crate) struct Facts {
     ///
     /// Range reads use a tenth of this number, and retractall a third, up to 2M. Bytes written are measured with a
     /// hundredth, at 1 KB per fact.
-    #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "3M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "3M", value_parser = units::count)]
     facts: u64,
     #[command(flatten)]
     engine: EngineArg,

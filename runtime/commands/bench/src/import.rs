@@ -23,8 +23,7 @@ const TABLE: &str = "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; \
 #[derive(Debug, Args)]
 pub(crate) struct Import {
     /// Number of facts
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "1M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1M", value_parser = units::count)]
     count: u64,
     #[command(flatten)]
     engine: EngineArg,

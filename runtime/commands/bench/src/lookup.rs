@@ -34,15 +34,13 @@ const MIB: f64 = (1 << 20) as f64;
 #[derive(Debug, Args)]
 pub(crate) struct Lookup {
     /// Number of facts
-    #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "1M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1M", value_parser = units::count)]
     facts: u64,
     /// Type of the keys
-    #[arg(long, env = "SYNOD_KEYS", value_enum, default_value = "integers", hide_env = true)]
+    #[arg(long, value_enum, default_value = "integers")]
     keys: Keys,
     /// How long to measure the idle node
-    #[arg(long, env = "SYNOD_IDLE", value_name = "TIME", default_value = "5s",
-          value_parser = units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = units::milliseconds)]
     idle: u64,
 }
 

@@ -111,7 +111,6 @@ impl BenchNode {
             .args(arguments)
             .env_remove("SYNOD_LISTEN")
             .env_remove("SYNOD_PEER")
-            .env_remove("SYNOD_DETACH")
             .env_remove("SYNOD_JSON")
             .env_remove("SYNOD_VERBOSE")
             .stdout(Stdio::piped())

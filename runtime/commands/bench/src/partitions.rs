@@ -19,10 +19,10 @@ const TRIAL_EVENTS: u64 = 1000;
 #[derive(Debug, Args)]
 pub(crate) struct Partitions {
     /// Number of partitions to compare with a single partition
-    #[arg(long, env = "SYNOD_PARTITIONS", value_name = "N", default_value_t = 2, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 2)]
     partitions: u32,
     /// Number of events in each run
-    #[arg(long, env = "SYNOD_EVENTS", value_name = "N", default_value_t = 10_000, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 10_000)]
     events: u64,
 }
 

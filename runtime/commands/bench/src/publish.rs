@@ -27,11 +27,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 #[derive(Debug, Args)]
 pub(crate) struct Publish {
     /// Number of messages
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "1M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1M", value_parser = units::count)]
     count: u64,
     /// Size in bytes of each message's term
-    #[arg(long, env = "SYNOD_BYTES", value_name = "N", default_value_t = 100, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 100)]
     bytes: usize,
 }
 

@@ -30,8 +30,7 @@ const REPETITIONS: usize = 5;
 #[derive(Debug, Args)]
 pub(crate) struct Reach {
     /// Number of edges in the graph
-    #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "50k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "50k", value_parser = units::count)]
     facts: u64,
 }
 

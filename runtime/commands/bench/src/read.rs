@@ -26,18 +26,16 @@ const STRIDE: u64 = 7919;
 #[derive(Debug, Args)]
 pub(crate) struct Read {
     /// Number of nodes
-    #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 3, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 3)]
     nodes: usize,
     /// Number of concurrent clients, spread over the nodes
-    #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 64, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 64)]
     clients: usize,
     /// Number of reads of each kind
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "200k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "200k", value_parser = units::count)]
     count: u64,
     /// Number of facts, and of keys in etcd
-    #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "1k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1k", value_parser = units::count)]
     facts: u64,
 }
 

@@ -24,20 +24,16 @@ const REPETITIONS: usize = 3;
 #[derive(Debug, Args)]
 pub(crate) struct Replay {
     /// Number of log entries to replay
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "2M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "2M", value_parser = units::count)]
     count: u64,
     /// Number of entries in the log whose past states are queried; 0 skips this part
-    #[arg(long, env = "SYNOD_PAST", value_name = "N", default_value = "10M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "10M", value_parser = units::count)]
     past: u64,
     /// Number of facts that the entries of that log replace in turn
-    #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "10k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "10k", value_parser = units::count)]
     facts: u64,
     /// Number of queries of past states
-    #[arg(long, env = "SYNOD_ASKED", value_name = "N", default_value = "20",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "20", value_parser = units::count)]
     asked: u64,
 }
 

@@ -24,16 +24,13 @@ const MIB: f64 = (1 << 20) as f64;
 #[derive(Debug, Args)]
 pub(crate) struct Schedules {
     /// Number of schedules that stay pending
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "1M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1M", value_parser = units::count)]
     count: u64,
     /// Number of events whose delay is measured, one at a time
-    #[arg(long, env = "SYNOD_EVENTS", value_name = "N", default_value = "500",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "500", value_parser = units::count)]
     events: u64,
     /// How long to measure the idle node, both without and with the schedules
-    #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "10s",
-          value_parser = units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = units::milliseconds)]
     time: u64,
 }
 

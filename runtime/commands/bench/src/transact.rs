@@ -32,18 +32,16 @@ const WARM_UP: f64 = 0.1;
 #[derive(Debug, Args)]
 pub(crate) struct Transact {
     /// Number of events
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "400k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "400k", value_parser = units::count)]
     count: u64,
     /// Number of facts that the events are spread over
-    #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "1k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1k", value_parser = units::count)]
     facts: u64,
     /// Number of nodes
     ///
     /// With several nodes, each runs the agent, which handles every event in a transaction: first on its own keys, and
     /// then, for a tenth as many events, on one key that all nodes write.
-    #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 1, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 1)]
     nodes: usize,
     #[command(flatten)]
     engine: EngineArg,

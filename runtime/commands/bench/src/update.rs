@@ -27,8 +27,7 @@ const MIB: f64 = (1 << 20) as f64;
 #[derive(Debug, Args)]
 pub(crate) struct Update {
     /// Number of updates
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "2M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "2M", value_parser = units::count)]
     count: u64,
 }
 

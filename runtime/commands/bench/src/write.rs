@@ -22,24 +22,21 @@ const ROUNDS: u64 = 20;
 #[derive(Debug, Args)]
 pub(crate) struct Write {
     /// Number of events to write one at a time
-    #[arg(long, env = "SYNOD_SINGLE", value_name = "N", default_value = "4k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "4k", value_parser = units::count)]
     single: u64,
     /// Number of events to write with many in flight
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "1M",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1M", value_parser = units::count)]
     count: u64,
     /// Number of events in flight at once
-    #[arg(long, env = "SYNOD_IN_FLIGHT", value_name = "N", default_value_t = 64, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 64)]
     in_flight: usize,
     /// Write this many events per second instead, without waiting for earlier ones (open loop)
     ///
     /// The latency of an event is counted from the time when it was due.
-    #[arg(long, env = "SYNOD_RATE", value_name = "N", value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", value_parser = units::count)]
     rate: Option<u64>,
     /// Number of events to write with one HTTP request each, --in-flight at a time
-    #[arg(long, env = "SYNOD_REQUESTS", value_name = "N", default_value = "50k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "50k", value_parser = units::count)]
     requests: u64,
 }
 

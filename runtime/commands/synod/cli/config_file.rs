@@ -29,7 +29,7 @@ pub(super) fn completed(
     let Ok(Some(path)) = given.try_get_one::<PathBuf>("config") else { return Ok(args) };
     let flags = command.find_subcommand(verb).into_iter().flat_map(Command::get_arguments);
     let flags =
-        flags.filter(|it| !it.is_hide_set() && it.get_env().is_some_and(|it| it != VARIABLE));
+        flags.filter(|it| !it.is_hide_set() && !["config", "help"].contains(&it.get_id().as_str()));
     let flags: Vec<_> = flags.filter_map(|it| Some((it.get_long()?, it))).collect();
     for (key, value) in read(path).map_err(|why| Failure::in_file(path, why))? {
         if PROJECT_KEYS.contains(&&*key) {
@@ -87,10 +87,7 @@ pub(super) fn arguments(
         (Value::String(path), _) if is_path => folder.join(path).into(),
         (Value::String(text), _) => match text.split_once("=@").filter(|_| names_file) {
             Some((name, path)) => {
-                // Up to 0.3.0 such a path was relative to the working folder.
-                let is_as_before = !folder.join(path).exists() && Path::new(path).exists();
-                let path = if is_as_before { path.into() } else { folder.join(path) };
-                [OsString::from(name), path.into()].join("=@".as_ref())
+                [OsString::from(name), folder.join(path).into()].join("=@".as_ref())
             }
             None => text.into(),
         },

@@ -43,7 +43,6 @@ pub(crate) fn start(
         .arg(data)
         .args(node.to_args())
         .args(std::iter::repeat_n("-v", verbose.into()))
-        .env_remove("SYNOD_DETACH")
         .env_remove(super::config_file::VARIABLE)
         .env_remove("SYNOD_JSON")
         .env_remove("SYNOD_VERBOSE")

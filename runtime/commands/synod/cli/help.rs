@@ -11,7 +11,7 @@ Exit status:
   1  A negative answer: a goal or test failed, or nothing was found
   2  An error
 
-Most options can also be set in the environment, such as SYNOD_DATA for --data.
+Settings can also be given in the environment, such as SYNOD_DATA for --data.
 Run `synod help COMMAND` for the options and examples of a command.
 Run `synod help language` for the reference of Synod's Prolog library.
 ";

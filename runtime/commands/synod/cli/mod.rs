@@ -189,19 +189,24 @@ mod tests {
     }
 
     #[test]
-    fn every_flag_has_an_environment_variable() {
-        fn check(command: &clap::Command) {
-            let flags = command.get_arguments().filter(|arg| !arg.is_positional());
-            for flag in flags.filter(|flag| !flag.is_hide_set()) {
-                let is_standard = matches!(flag.get_id().as_str(), "help" | "version");
-                let is_named = flag
-                    .get_env()
-                    .is_some_and(|env| env.to_str().is_some_and(|env| env.starts_with("SYNOD_")));
-                assert!(is_standard || is_named, "{} {}", command.get_name(), flag.get_id());
-            }
-            command.get_subcommands().for_each(check);
+    fn only_settings_have_environment_variables() {
+        fn variables(command: &clap::Command) -> Vec<String> {
+            let own =
+                command.get_arguments().filter_map(|it| Some(it.get_env()?.to_str()?.to_owned()));
+            own.chain(command.get_subcommands().flat_map(variables)).collect()
         }
-        check(&command());
+        let command = command();
+        let up = command.find_subcommand("up").unwrap();
+        let mut settings = variables(up);
+        settings.extend(
+            command.get_arguments().filter_map(|it| Some(it.get_env()?.to_str()?.to_owned())),
+        );
+        settings.extend(
+            ["SYNOD_AGENT", "SYNOD_ENGINE", "SYNOD_SPACE", "SYNOD_TUNNEL_KEY"].map(str::to_owned),
+        );
+        let mut others = variables(&command);
+        others.retain(|it| !settings.contains(it) && !it.starts_with("SYNOD_GATEWAY_"));
+        assert_eq!(others, [""; 0]);
     }
 
     #[test]

@@ -18,7 +18,6 @@ use synod_api::clock::unix_micros;
 use synod_api::{AgentInfo, AgentOptions, LogLine, Reloaded, RunRequest, SpaceInfo};
 use synod_cli::{
     CallError, Client, EngineArg, Failure, Global, Signals, Verb, Verdict, client, encode, say,
-    units,
 };
 use synod_node::JOINING;
 use synod_verbs::{SpaceArg, down, lines};
@@ -51,58 +50,40 @@ pub(crate) struct Run {
     #[command(flatten)]
     pub(super) space: SpaceArg,
     /// Create the space named by --space first, if it does not exist
-    #[arg(long, env = "SYNOD_CREATE", hide_env = true, value_parser = units::switch(),
-          requires = "space", conflicts_with_all = ["join", "cluster"])]
+    #[arg(long, requires = "space", conflicts_with_all = ["join", "cluster"])]
     #[arg(hide_short_help = true)]
     pub(super) create: bool,
     /// Join the space of this ticket first, if this node has not joined it yet
-    #[arg(
-        long,
-        env = "SYNOD_JOIN",
-        value_name = "TICKET",
-        hide_env = true,
-        conflicts_with = "cluster"
-    )]
+    #[arg(long, value_name = "TICKET", conflicts_with = "cluster")]
     #[arg(hide_short_help = true)]
     pub(super) join: Option<String>,
-    /// Always refused, because an agent writes and an observer cannot
-    #[arg(long, env = "SYNOD_OBSERVE", hide = true, value_parser = units::switch())]
-    observe: bool,
     /// Start a new agent with past events: from `beginning`, a log index or a time
     ///
     /// Their handlers start activities, make requests and send messages as for new events. If the program can do that,
     /// this command asks at a terminal. Without a terminal it starts nothing, unless you pass --yes.
-    #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true, conflicts_with = "on")]
+    #[arg(long, value_name = "PLACE", conflicts_with = "on")]
     #[arg(hide_short_help = true)]
     from: Option<String>,
     /// With --from, do not ask before requests are sent for past events
-    #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+    #[arg(short, long)]
     #[arg(hide_short_help = true)]
     yes: bool,
     /// Run the agent in the background, and start it again whenever the node starts
-    #[arg(long, env = "SYNOD_DETACH", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     detach: bool,
     /// Reload the program whenever you save it or a file that it loads from its folder
     ///
     /// See `synod agent reload` for what a reload keeps.
-    #[arg(long, env = "SYNOD_WATCH", hide_env = true, value_parser = units::switch(),
-          conflicts_with = "detach")]
+    #[arg(long, conflicts_with = "detach")]
     watch: bool,
     /// Run the agent on another member of the space, or on the first that accepts it with `any`
     ///
     /// That member must accept programs (`synod up --accept`). The agent keeps running when this node is down.
-    #[arg(long, env = "SYNOD_ON", value_name = "NODE", hide_env = true, conflicts_with = "watch")]
+    #[arg(long, value_name = "NODE", conflicts_with = "watch")]
     #[arg(hide_short_help = true)]
     on: Option<String>,
     /// Number of other members on which to start standbys, for failover
-    #[arg(
-        long,
-        env = "SYNOD_STANDBY",
-        value_name = "N",
-        hide_env = true,
-        default_value_t = 0,
-        conflicts_with = "watch"
-    )]
+    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "watch")]
     #[arg(hide_short_help = true)]
     standby: u64,
     #[command(flatten)]
@@ -115,14 +96,6 @@ pub(crate) struct Run {
 
 impl Run {
     pub(crate) fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        if self.observe {
-            return Err(Failure::error(
-                "an observer cannot run an agent, because an agent writes its position to the \
-                 log: run the agent on a member (--join without --observe), or observe without an \
-                 agent: synod space join TICKET --observe"
-                    .to_owned(),
-            ));
-        }
         let data = global.data()?;
         let request = self.request()?;
         let setup = SpaceSetup {

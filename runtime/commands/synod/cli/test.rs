@@ -71,13 +71,7 @@ pub(crate) struct Test {
     /// Run only the tests whose names contain this text
     name: Option<String>,
     /// Print the calls and exits of these predicates in each test, each NAME/ARITY or NAME; _ stands for all
-    #[arg(
-        long,
-        env = "SYNOD_TEST_TRACE",
-        value_name = "PREDICATE",
-        value_delimiter = ',',
-        hide_env = true
-    )]
+    #[arg(long, value_name = "PREDICATE", value_delimiter = ',')]
     trace: Vec<String>,
     #[command(flatten)]
     engine: EngineArg,

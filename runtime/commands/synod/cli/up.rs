@@ -8,7 +8,7 @@ use serde_json::json;
 use std::path::Path;
 use synod_api::SOCKET_NAME;
 use synod_api::Status;
-use synod_cli::{CallError, Client, Failure, Global, Out, Verb, Verdict, client, units};
+use synod_cli::{CallError, Client, Failure, Global, Out, Verb, Verdict, client};
 use tracing::level_filters::LevelFilter;
 
 /// The verb `up`.
@@ -27,7 +27,7 @@ pub(super) static UP: Verb = Verb {
 #[derive(Debug, Args)]
 pub(crate) struct Up {
     /// Run the node in the background, and return once it is ready; it logs to DATA/node.log
-    #[arg(long, env = "SYNOD_DETACH", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     detach: bool,
     #[command(flatten)]
     options: OptionArgs,

@@ -106,12 +106,6 @@ pub(super) static HEADINGS: &[(&str, &[Entry])] = &[
 /// The verbs that only Synod itself runs.
 static HIDDEN: &[&Verb] = &[&monitor::MONITOR];
 
-/// The order in which the manual page and the completions have had these verbs since their release. Others follow them.
-const MANUAL_ORDER: &str = "run dev up deploy replay rebuild check test doctor completions man monitor down \
-    status log-level query why facts pending workflow repl transact broadcast import \
-    outcome call publish subscribe peer agent space log diff module example new \
-    bench";
-
 /// A verb under a heading.
 pub(super) enum Entry {
     /// One that every build has.
@@ -137,9 +131,6 @@ pub(super) fn all() -> Vec<&'static Verb> {
             OfCapability(_) => None,
         });
     let mut verbs: Vec<_> = listed.chain(HIDDEN.iter().copied()).collect();
-    verbs.sort_by_cached_key(|verb| {
-        MANUAL_ORDER.split(' ').position(|name| verb.path == [name]).unwrap_or(usize::MAX)
-    });
     verbs.extend(CAPABILITIES.iter().flat_map(|capability| capability.verbs));
     verbs
 }

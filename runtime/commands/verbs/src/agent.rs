@@ -104,17 +104,10 @@ pub(crate) struct Logs {
     #[arg(value_parser = units::agent)]
     name: String,
     /// Keep printing new lines as they arrive
-    #[arg(short, long, env = "SYNOD_FOLLOW", hide_env = true, value_parser = units::switch())]
+    #[arg(short, long)]
     follow: bool,
     /// Number of past lines to print
-    #[arg(
-        short = 'n',
-        long,
-        env = "SYNOD_TAIL",
-        value_name = "N",
-        default_value_t = 100,
-        hide_env = true
-    )]
+    #[arg(short = 'n', long, value_name = "N", default_value_t = 100)]
     tail: usize,
 }
 

@@ -36,8 +36,7 @@ pub(crate) struct Call {
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
     /// Maximum number of answers to print
-    #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true,
-          value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
     #[command(flatten)]
     args: TextArgs,

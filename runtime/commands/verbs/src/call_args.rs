@@ -7,12 +7,10 @@ use synod_api::CallFilter;
 #[derive(Clone, Debug, Args)]
 pub(crate) struct CallArgs {
     /// Show only what calls of this predicate wrote, such as add/2 or add
-    #[arg(long, env = "SYNOD_CALL", value_name = "NAME[/ARITY]", hide_env = true,
-          value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "NAME[/ARITY]", value_parser = NonEmptyStringValueParser::new())]
     call: Option<String>,
     /// Show only what this caller wrote, such as ann, 'user(ann)', 'agent(door)' or local
-    #[arg(long, env = "SYNOD_CALLER", value_name = "WHO", hide_env = true,
-          value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "WHO", value_parser = NonEmptyStringValueParser::new())]
     caller: Option<String>,
 }
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use synod_api::{CreateSpace, JoinSpace, Members, TicketInfo, TicketRequest};
-use synod_cli::{Client, Failure, Global, Verdict, say, units};
+use synod_cli::{Client, Failure, Global, Verdict, say};
 
 /// How long the nodes may take until all of them vote.
 const VOTERS_TIMEOUT: Duration = Duration::from_secs(30);
@@ -24,19 +24,19 @@ pub(crate) struct Create {
     /// Name of the new space
     name: String,
     /// Restore the space from a file written by `synod backup`, or from a folder of such files
-    #[arg(long, env = "SYNOD_FROM_BACKUP", value_name = "BACKUP", hide_env = true)]
+    #[arg(long, value_name = "BACKUP")]
     from: Option<PathBuf>,
     /// Space to restore from the backup [default: the space of the same name, or the only one besides local]
-    #[arg(long, env = "SYNOD_FROM_SPACE", value_name = "NAME", hide_env = true)]
+    #[arg(long, value_name = "NAME")]
     space: Option<String>,
     /// Skip the backup's log entries before its newest snapshot; faster for long logs
-    #[arg(long, env = "SYNOD_RECENT", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     recent: bool,
     /// Also join the node of this data folder to the space, and start that node if needed; may be repeated
-    #[arg(long, env = "SYNOD_WITH", value_name = "DIR", hide_env = true, value_delimiter = ',')]
+    #[arg(long, value_name = "DIR", value_delimiter = ',')]
     with: Vec<PathBuf>,
     /// Create the space even if a peer has a space of the same name
-    #[arg(long, env = "SYNOD_SEPARATE", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     separate: bool,
 }
 

@@ -7,7 +7,7 @@ use super::swi_terms;
 use clap::Args;
 use std::io::{BufReader, Read};
 use synod_api::Answer;
-use synod_cli::{Client, Failure, Global, Out, units};
+use synod_cli::{Client, Failure, Global, Out};
 use synod_json::Record;
 use synod_term::Term;
 use synod_term::text::{self, Dialect, PieceKind, Pieces};
@@ -19,15 +19,15 @@ const CHUNK: usize = 64 << 10;
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct CsvArgs {
     /// Print the results as CSV, which `synod import` can read
-    #[arg(long, env = "SYNOD_CSV", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(help_heading = "CSV output")]
     csv: bool,
     /// Write 1,5 for 1.5, and separate cells with semicolons
-    #[arg(long, env = "SYNOD_DECIMAL_COMMA", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(help_heading = "CSV output")]
     decimal_comma: bool,
     /// Start with a byte-order mark, so that Excel recognises UTF-8
-    #[arg(long, env = "SYNOD_BOM", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(help_heading = "CSV output")]
     bom: bool,
 }

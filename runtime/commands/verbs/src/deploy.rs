@@ -63,16 +63,16 @@ pub(super) struct Deploy {
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     /// Also deploy this text file, which must be in or below the program's folder; may be repeated
-    #[arg(long, env = "SYNOD_WITH", value_name = "FILE", hide_env = true)]
+    #[arg(long, value_name = "FILE")]
     with: Vec<PathBuf>,
     /// First replay the events and calls of this last period, such as 1d, and show what would have differed
     ///
     /// If something differs or cannot be repeated, the command asks at a terminal. Otherwise it deploys nothing, and exits
     /// with 1.
-    #[arg(long, env = "SYNOD_COMPARE", value_name = "PERIOD", hide_env = true, value_parser = period)]
+    #[arg(long, value_name = "PERIOD", value_parser = period)]
     compare: Option<u64>,
     /// With --compare, deploy whatever differs
-    #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+    #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     strict: StrictArgs,
@@ -114,7 +114,7 @@ enum Other {
 #[derive(Debug, Args)]
 struct DryRun {
     /// Print the plan and change nothing; exit with 2 if the deployment would be refused
-    #[arg(long, env = "SYNOD_DRY_RUN", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     dry_run: bool,
 }
 
@@ -125,7 +125,7 @@ struct Confirm {
     /// `rename` keeps the values of a column under a new name. `open` removes the last export, so that all predicates can be
     /// called. `overlap` starts a new agent that does work of another one. `arity` leaves facts behind under their
     /// predicate's previous arity. `handler` keeps a clause of on/1 that is never called.
-    #[arg(long, env = "SYNOD_CONFIRM", value_name = "CHANGE", hide_env = true)]
+    #[arg(long, value_name = "CHANGE")]
     #[arg(value_delimiter = ',', value_parser = hazard)]
     confirm: Vec<Hazard>,
 }
@@ -288,8 +288,8 @@ fn check_agreement(
 async fn name_remaining(client: &Client, name: &str, space: Option<&str>) {
     let end = Instant::now() + END_TIMEOUT;
     while let Ok(Status { whole, default_space, .. }) = client.get("/v1/status?whole=true").await {
-        let space = space.or(default_space.as_deref());
-        let agents = whole.iter().filter(|it| Some(&*it.space) == space).flat_map(|it| &it.agents);
+        let space = space.unwrap_or(&default_space);
+        let agents = whole.iter().filter(|it| it.space == space).flat_map(|it| &it.agents);
         let own = agents.filter(|it| it.name.split('@').next() == Some(name));
         let nodes: Vec<&str> =
             own.flat_map(|it| it.node.iter().chain(&it.standby)).map(String::as_str).collect();

@@ -7,7 +7,7 @@ use super::space_arg::SpaceArg;
 use clap::Args;
 use synod_api::{Code, Facts as Found, FactsRequest};
 use synod_cli::client::block_on;
-use synod_cli::{CallError, Client, Events, Failure, Global, Verb, Verdict, say, units};
+use synod_cli::{CallError, Client, Events, Failure, Global, Verb, Verdict, say};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
@@ -39,11 +39,10 @@ pub(crate) struct Facts {
     #[command(flatten)]
     space: SpaceArg,
     /// Maximum number of facts to print
-    #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true,
-          value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
     /// Read this node's copy, which may be stale; works without a quorum
-    #[arg(long, env = "SYNOD_LOCAL", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     local: bool,
     #[command(flatten)]
     table: CsvArgs,

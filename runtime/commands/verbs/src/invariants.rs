@@ -12,7 +12,7 @@ use synod_cli::{Client, Failure, Global, Table, Verdict, say};
 #[derive(Debug, Args)]
 pub(crate) struct Invariants {
     /// Drop all invariants of this agent, which must not be running on any node
-    #[arg(long, env = "SYNOD_DROP_INVARIANTS", value_name = "AGENT", hide_env = true)]
+    #[arg(long, value_name = "AGENT")]
     drop: Option<String>,
     #[command(flatten)]
     space: SpaceArg,

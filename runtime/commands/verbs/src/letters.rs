@@ -2,7 +2,7 @@
 
 use clap::Args;
 use synod_api::{LetterInfo, LettersRequest, RetriedLetter};
-use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, encode, units};
+use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, encode};
 
 /// List, retry or drop an agent's dead letters
 ///
@@ -18,23 +18,16 @@ pub(crate) struct Letters {
     /// Name of the agent
     name: String,
     /// Retry the letters at these positions, as shown in the list, or all letters with --all
-    #[arg(long, env = "SYNOD_RETRY", value_name = "POSITION", num_args = 0.., hide_env = true,
-          conflicts_with = "drop")]
+    #[arg(long, value_name = "POSITION", num_args = 0.., conflicts_with = "drop")]
     retry: Option<Vec<String>>,
     /// Drop the letters at these positions, as shown in the list, or all letters with --all
-    #[arg(long, env = "SYNOD_DROP", value_name = "POSITION", num_args = 0.., hide_env = true)]
+    #[arg(long, value_name = "POSITION", num_args = 0..)]
     drop: Option<Vec<String>>,
     /// Apply --retry or --drop to all letters
-    #[arg(long, env = "SYNOD_ALL", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     all: bool,
     /// Apply --retry or --drop to the letters whose event or trigger unifies with this term, as in 'payment(_, eur)'
-    #[arg(
-        long,
-        env = "SYNOD_MATCHING",
-        value_name = "PATTERN",
-        hide_env = true,
-        conflicts_with = "all"
-    )]
+    #[arg(long, value_name = "PATTERN", conflicts_with = "all")]
     matching: Option<String>,
 }
 

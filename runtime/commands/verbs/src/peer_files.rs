@@ -17,11 +17,11 @@ const PEERS: &str = ".peers.json";
 #[derive(Debug, Args)]
 pub(crate) struct Files {
     /// Folder to write both files to; an existing identity is kept
-    #[arg(long, env = "SYNOD_OUT", value_name = "DIR", hide_env = true)]
+    #[arg(long, value_name = "DIR")]
     out: PathBuf,
     /// Host name or address at which browsers reach this node; no other nodes are then listed [default: the node's own
     /// addresses]
-    #[arg(long, env = "SYNOD_HOST", value_name = "NAME", hide_env = true, value_parser = host_of)]
+    #[arg(long, value_name = "NAME", value_parser = host_of)]
     host: Option<Protocol<'static>>,
 }
 

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::Value;
 use synod_api::{AddressRequest, ListenerInfo, ListenerOrigin, OwnAddress};
-use synod_cli::{Client, Failure, Global, Table, Verdict, say, units};
+use synod_cli::{Client, Failure, Global, Table, Verdict, say};
 
 /// Listen on an additional address, now and at every start, and print the resulting addresses
 #[derive(Debug, Args)]
@@ -13,7 +13,7 @@ pub(crate) struct Listen {
     /// Port 0 picks a free port and keeps it. The word ws, wss, tcp or quic alone does the same on all interfaces.
     address: String,
     /// Remove the listener that was added at this address
-    #[arg(long, env = "SYNOD_STOP", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     stop: bool,
 }
 

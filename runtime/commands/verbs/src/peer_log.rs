@@ -2,13 +2,13 @@
 
 use clap::Args;
 use synod_api::{PeerEvent, PeerLogEntry};
-use synod_cli::{Client, Events, Failure, Global, Out, Signals, Verdict, say, units};
+use synod_cli::{Client, Events, Failure, Global, Out, Signals, Verdict, say};
 
 /// Print recent connections, disconnections, failed dials and refusals, and then follow new ones
 #[derive(Debug, Args)]
 pub(crate) struct Log {
     /// Exit after printing the recent entries
-    #[arg(long, env = "SYNOD_NO_FOLLOW", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     no_follow: bool,
 }
 

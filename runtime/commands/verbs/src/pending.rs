@@ -9,7 +9,7 @@ use synod_api::MAX_PENDING;
 use synod_api::workflows::{MAX_LISTED, WorkflowStatus, Workflows, WorkflowsRequest};
 use synod_api::{Code, PendingEntry, PendingKind, PendingRequest};
 use synod_cli::client::block_on;
-use synod_cli::{CallError, Failure, Global, Verb, Verdict, say, units};
+use synod_cli::{CallError, Failure, Global, Verb, Verdict, say};
 use synod_term::text::{Dialect, read_named_as_written};
 
 const NOT_CANCELLED: &str =
@@ -36,21 +36,19 @@ pub(crate) struct Pending {
     #[command(flatten)]
     space: SpaceArg,
     /// Select only items of this kind
-    #[arg(long, env = "SYNOD_KIND", hide_env = true, value_parser = ["activity", "schedule", "workflow"])]
+    #[arg(long, value_parser = ["activity", "schedule", "workflow"])]
     kind: Option<String>,
     /// Select only the activities and workflows of this agent
-    #[arg(long, env = "SYNOD_OF", value_name = "AGENT", hide_env = true)]
+    #[arg(long, value_name = "AGENT")]
     of: Option<String>,
     /// Cancel all activities and schedules that match the pattern
-    #[arg(long, env = "SYNOD_CANCEL", hide_env = true, requires = "pattern", conflicts_with = "limit",
-          value_parser = units::switch())]
+    #[arg(long, requires = "pattern", conflicts_with = "limit")]
     cancel: bool,
     /// Emit the events of all schedules that match the pattern now; those that recur keep their times
-    #[arg(long, env = "SYNOD_RUN_NOW", hide_env = true, requires = "pattern", conflicts_with_all = ["limit", "cancel", "kind", "of"],
-          value_parser = units::switch())]
+    #[arg(long, requires = "pattern", conflicts_with_all = ["limit", "cancel", "kind", "of"])]
     run_now: bool,
     /// Maximum number of items to print [default: 1000 and 100 workflows at a terminal, otherwise all]
-    #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
+    #[arg(long, value_name = "N")]
     limit: Option<u64>,
 }
 

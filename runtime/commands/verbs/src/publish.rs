@@ -50,8 +50,7 @@ pub(crate) struct Subscribe {
     /// Topic to subscribe to
     topic: String,
     /// Exit after this many messages
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", hide_env = true,
-          value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
 }
 

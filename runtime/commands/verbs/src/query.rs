@@ -10,7 +10,7 @@ use super::user_args::UserArgs;
 use clap::Args;
 use synod_api::{GoalRequest, LiveRequest};
 use synod_cli::client::block_on;
-use synod_cli::{Failure, Global, Verb, Verdict, units};
+use synod_cli::{Failure, Global, Verb, Verdict};
 use synod_store::past::At;
 
 /// The verb `query`.
@@ -41,22 +41,20 @@ pub(crate) struct Query {
     #[command(flatten)]
     space: SpaceArg,
     /// Maximum number of answers to print
-    #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true,
-          value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
     /// Query the facts as of this log index or time, such as 2025-01-31T09:30:00Z, 09:30 or 2h ago
     ///
     /// A time selects the last log entry at or before that time. Before the first entry there are no facts.
-    #[arg(long, env = "SYNOD_AS_OF", value_name = "INDEX|TIME", hide_env = true)]
+    #[arg(long, value_name = "INDEX|TIME")]
     as_of: Option<At>,
     /// Forbid the goal to write facts or send anything
-    #[arg(long, env = "SYNOD_READ_ONLY", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     read_only: bool,
     /// Keep running, and print each new answer with + and each removed answer with -
     ///
     /// Runs until you press Ctrl-C. The goal must not write.
-    #[arg(long, env = "SYNOD_LIVE", hide_env = true, value_parser = units::switch(),
-          conflicts_with_all = ["limit", "as_of", "csv"])]
+    #[arg(long, conflicts_with_all = ["limit", "as_of", "csv"])]
     live: bool,
     #[command(flatten)]
     args: TextArgs,

@@ -11,7 +11,7 @@ pub(crate) struct Recover {
     /// Name of the space
     name: String,
     /// Confirm the data loss without a prompt, by giving the words that the prompt asks for
-    #[arg(long, env = "SYNOD_UNDERSTOOD", value_name = "WORDS", hide_env = true)]
+    #[arg(long, value_name = "WORDS")]
     understood: Option<String>,
 }
 

@@ -128,18 +128,16 @@ pub(crate) struct Ticket {
     /// Name of the space [default: see `synod space default`]
     name: Option<String>,
     /// Number of members and observers that may join with the ticket [default: 100]
-    #[arg(long, env = "SYNOD_USES", value_name = "N", hide_env = true)]
+    #[arg(long, value_name = "N")]
     uses: Option<u32>,
     /// Lifetime of the ticket, with a unit, such as 30m, 12h or 7d [default: 24h]
-    #[arg(long, env = "SYNOD_VALID", value_name = "TIME", value_parser = units::milliseconds_with_unit,
-          hide_env = true)]
+    #[arg(long, value_name = "TIME", value_parser = units::milliseconds_with_unit)]
     valid: Option<u64>,
     /// Admit nodes that can read and write data, but never deploy, vote or change the membership
-    #[arg(long, env = "SYNOD_RESTRICTED", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     restricted: bool,
     /// Revoke all valid tickets instead of printing a new one
-    #[arg(long, env = "SYNOD_REVOKE", hide_env = true, value_parser = units::switch(),
-          conflicts_with_all = ["uses", "valid", "restricted"])]
+    #[arg(long, conflicts_with_all = ["uses", "valid", "restricted"])]
     revoke: bool,
 }
 
@@ -149,10 +147,10 @@ pub(crate) struct Join {
     /// Ticket, as printed by `synod space ticket` on a member
     ticket: String,
     /// Join as an observer, which replicates the facts and the log but cannot write or vote
-    #[arg(long, env = "SYNOD_OBSERVE", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     observe: bool,
     /// Name for the space on this node [default: its name on the member]
-    #[arg(long = "as", env = "SYNOD_AS", value_name = "NAME", hide_env = true)]
+    #[arg(long = "as", value_name = "NAME")]
     name: Option<String>,
 }
 
@@ -162,7 +160,7 @@ pub(crate) struct Leave {
     /// Name of the space
     name: String,
     /// Leave without asking, even if the space then loses its quorum
-    #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+    #[arg(short, long)]
     yes: bool,
 }
 
@@ -172,7 +170,7 @@ pub(crate) struct Removal {
     #[command(flatten)]
     member: Member,
     /// Remove it without asking, even if the space then loses its quorum
-    #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+    #[arg(short, long)]
     yes: bool,
 }
 
@@ -193,7 +191,7 @@ pub(crate) struct Retain {
     /// How much to keep: `everything`, a size such as 64MiB, or an age such as 30d; `default` removes the setting
     retain: Setting,
     /// Store the setting in the space, so that all present and future members follow it
-    #[arg(long, env = "SYNOD_ALL_MEMBERS", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     all_members: bool,
 }
 

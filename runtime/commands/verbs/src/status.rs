@@ -10,7 +10,7 @@ use synod_cli::client::block_on;
 use synod_cli::{
     Client, Failure, Global, Out, Table, Verb, Verdict, bar, say,
     table::{bytes, seconds},
-    units, until_stopped,
+    until_stopped,
 };
 use synod_core::readiness::Unhandled;
 
@@ -36,18 +36,17 @@ pub static STATUS: Verb = Verb {
 #[derive(Debug, Args)]
 pub(crate) struct Status {
     /// Refresh every second, until Ctrl-C
-    #[arg(short, long, env = "SYNOD_WATCH", hide_env = true, value_parser = units::switch())]
+    #[arg(short, long)]
     watch: bool,
     /// Only check whether the node is ready: exit with 0 if it is, and with 1 if not
     ///
     /// A ready node can serve a request: each space has a leader, the node has caught up and has room for writes, and
     /// its agents run or stand by, are not paused, and load with the current modules. An agent that is far behind
     /// causes only a warning, since a restart would not help it.
-    #[arg(long, env = "SYNOD_READY", hide_env = true, value_parser = units::switch(),
-          conflicts_with = "watch")]
+    #[arg(long, conflicts_with = "watch")]
     ready: bool,
     /// With --ready, also fail if data was lost, an agent is far behind or has dead letters or skipped events, or a partition is paused
-    #[arg(long, env = "SYNOD_STRICT", hide_env = true, value_parser = units::switch(), requires = "ready")]
+    #[arg(long, requires = "ready")]
     strict: bool,
 }
 

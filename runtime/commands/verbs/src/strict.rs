@@ -11,17 +11,17 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use synod_api::{DeployRequest, Deployed, Deployment, EngineKind, Problem, Status};
-use synod_cli::{Client, Failure, encode, say, units};
+use synod_cli::{Client, Failure, encode, say};
 use synod_programs::{choice, sources};
 use synod_prolog::{lint, source_text};
 
 #[derive(Debug, Args)]
 pub(super) struct StrictArgs {
     /// First run `synod check` and the tests, and refuse warnings and orphaned facts [default: `strict` in synod.toml]
-    #[arg(long, env = "SYNOD_STRICT", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     strict: bool,
     /// Skip that, even if the project is strict
-    #[arg(long, env = "SYNOD_NO_STRICT", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     no_strict: bool,
 }
 
@@ -29,9 +29,7 @@ impl StrictArgs {
     pub(super) fn apply_to(&self, program: &Path) -> Result<bool, Failure> {
         match (self.strict, self.no_strict) {
             (false, false) => Project::of(program)?.is_strict(),
-            // The command line wins over the environment.
-            (true, true) => Ok(std::env::args_os().all(|it| it != "--no-strict")),
-            (is_strict, _) => Ok(is_strict),
+            (_, is_skipped) => Ok(!is_skipped),
         }
     }
 }

@@ -6,7 +6,7 @@ use std::io::{ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use synod_api::hex::hex;
-use synod_cli::{Failure, Global, Table, Verb, Verdict, units};
+use synod_cli::{Failure, Global, Table, Verb, Verdict};
 use synod_store::folder::random_key;
 
 /// The examples: their files, each with its text.
@@ -184,7 +184,7 @@ pub(crate) struct New {
     /// Name of the program and of its agent; end it with / to create a folder
     name: String,
     /// Create a web application in a new folder instead: a live list in which users see only their own items
-    #[arg(long, env = "SYNOD_NEW_WEB", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     web: bool,
 }
 

@@ -9,7 +9,7 @@ use synod_cli::by_name;
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TextArgs {
     /// Bind a variable to a text, which is not parsed as Prolog: --arg Name="$name"; may be repeated
-    #[arg(long = "arg", env = "SYNOD_ARG", value_name = "NAME=TEXT", value_parser = argument, hide_env = true)]
+    #[arg(long = "arg", value_name = "NAME=TEXT", value_parser = argument)]
     args: Vec<(String, String)>,
 }
 

@@ -17,7 +17,7 @@ use std::time::Instant;
 use synod_cli::table::bytes;
 use synod_cli::{
     CallError, Client, Failure, Global, Progress, Signals, Verdict, check_replaceable,
-    is_data_folder, say, units,
+    is_data_folder, say,
 };
 
 /// The bytes that are copied between two looks at the signals.
@@ -33,10 +33,10 @@ pub(crate) struct Get {
     #[arg(value_name = "NAME|HASH", value_parser = super::name_or_hash)]
     pub(crate) file: String,
     /// Path to write to; end it with `/` to write into a folder, or use `-` for stdout [default: NAME or HASH]
-    #[arg(long, env = "SYNOD_FILE_OUT", value_name = "PATH", hide_env = true)]
+    #[arg(long, value_name = "PATH")]
     pub(crate) out: Option<PathBuf>,
     /// Overwrite existing files
-    #[arg(long, env = "SYNOD_FILE_FORCE", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     pub(crate) force: bool,
 }
 

@@ -56,10 +56,10 @@ enum File {
 #[derive(Debug, Args)]
 struct Serve {
     /// Upload limit in bits per second for all peers together, such as 100Mbit or 1Gbit; 0 for no limit
-    #[arg(long, env = "SYNOD_FILE_RATE", value_name = "RATE", value_parser = rate, hide_env = true)]
+    #[arg(long, value_name = "RATE", value_parser = rate)]
     rate: Option<u64>,
     /// Maximum size of the file store, such as 50GiB; 0 for no limit
-    #[arg(long, env = "SYNOD_FILE_DISK", value_name = "SIZE", value_parser = units::bytes, hide_env = true)]
+    #[arg(long, value_name = "SIZE", value_parser = units::bytes)]
     disk: Option<u64>,
 }
 

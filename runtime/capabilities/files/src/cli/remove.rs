@@ -4,7 +4,7 @@ use super::name_or_hash;
 use crate::types::{AudienceName, FileInfo, Kind, Removal};
 use clap::Args;
 use synod_cli::table::bytes;
-use synod_cli::{CallError, Client, Failure, Out, Verdict, say, units};
+use synod_cli::{CallError, Client, Failure, Out, Verdict, say};
 
 /// Remove a file from this node, or stop sharing it with one audience
 ///
@@ -15,28 +15,16 @@ pub(super) struct Remove {
     #[arg(value_name = "NAME|HASH", value_parser = name_or_hash)]
     file: String,
     /// Only stop sharing with the members of this space
-    #[arg(
-        long,
-        env = "SYNOD_FILE_SPACE",
-        value_name = "NAME",
-        hide_env = true,
-        group = "audience"
-    )]
+    #[arg(long, value_name = "NAME", group = "audience")]
     space: Option<String>,
     /// Only stop sharing with the members of this group
-    #[arg(
-        long,
-        env = "SYNOD_FILE_GROUP",
-        value_name = "NAME",
-        hide_env = true,
-        group = "audience"
-    )]
+    #[arg(long, value_name = "NAME", group = "audience")]
     group: Option<String>,
     /// Only stop sharing with everyone on the network
-    #[arg(long, env = "SYNOD_FILE_OPEN", hide_env = true, group = "audience", value_parser = units::switch())]
+    #[arg(long, group = "audience")]
     open: bool,
     /// Remove the file even if a fact contains its hash, or the hash of a file inside it
-    #[arg(long, env = "SYNOD_FILE_RM_FORCE", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     force: bool,
 }
 

@@ -12,7 +12,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use synod_api::Code;
 use synod_cli::client::parse_json;
-use synod_cli::{Client, Failure, Progress, encode, is_data_folder, say, units, upload};
+use synod_cli::{Client, Failure, Progress, encode, is_data_folder, say, upload};
 
 const SECRET: &str = "it is the data folder of a node, with its secret keys and its logs";
 
@@ -29,28 +29,16 @@ pub(crate) struct Share {
     /// File or folder to share
     pub(crate) path: PathBuf,
     /// Share with the members of this space
-    #[arg(
-        long,
-        env = "SYNOD_FILE_SPACE",
-        value_name = "NAME",
-        hide_env = true,
-        group = "audience"
-    )]
+    #[arg(long, value_name = "NAME", group = "audience")]
     pub(crate) space: Option<String>,
     /// Share with the members of this group, which any node may join
-    #[arg(
-        long,
-        env = "SYNOD_FILE_GROUP",
-        value_name = "NAME",
-        hide_env = true,
-        group = "audience"
-    )]
+    #[arg(long, value_name = "NAME", group = "audience")]
     pub(crate) group: Option<String>,
     /// Share with everyone on the network
-    #[arg(long, env = "SYNOD_FILE_OPEN", hide_env = true, group = "audience", value_parser = units::switch())]
+    #[arg(long, group = "audience")]
     pub(crate) open: bool,
     /// Name under which other nodes find the file [default: the last part of the path]
-    #[arg(long, env = "SYNOD_FILE_NAME", value_name = "NAME", hide_env = true)]
+    #[arg(long, value_name = "NAME")]
     pub(crate) name: Option<String>,
 }
 

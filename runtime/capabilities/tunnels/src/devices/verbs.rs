@@ -24,13 +24,7 @@ pub(crate) enum DeviceVerb {
         #[command(flatten)]
         which: Which,
         /// Open only this port, such as 631, 80/tcp or 5000-5010/udp; may be repeated [default: all ports]
-        #[arg(
-            long,
-            env = "SYNOD_ALLOW_PORT",
-            hide_env = true,
-            value_name = "PORT",
-            value_delimiter = ','
-        )]
+        #[arg(long, value_name = "PORT", value_delimiter = ',')]
         port: Vec<String>,
     },
     /// Keep a device of this LAN out of the tunnel

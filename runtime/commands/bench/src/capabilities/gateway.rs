@@ -21,10 +21,10 @@ const ROUND_TRIPS: usize = 2000;
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
     /// Number of open pages, each with a stream to the previous page
-    #[arg(long, env = "SYNOD_PAGES", value_name = "N", default_value_t = 500, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 500)]
     pages: usize,
     /// How long to send data
-    #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "3s", hide_env = true,
+    #[arg(long, value_name = "TIME", default_value = "3s",
           value_parser = units::milliseconds_with_unit)]
     time: u64,
 }

@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
     /// Number of simulated members, from 1 to 250
-    #[arg(long, env = "SYNOD_MEMBERS", value_name = "N", default_value_t = 200, hide_env = true,
+    #[arg(long, value_name = "N", default_value_t = 200,
           value_parser = clap::value_parser!(u16).range(1..=250))]
     members: u16,
 }

@@ -21,7 +21,7 @@ const MIB: f64 = (1 << 20) as f64;
 #[derive(Debug, Args)]
 pub(crate) struct Introducer {
     /// Number of peers that register
-    #[arg(long, env = "SYNOD_REGISTRATIONS", value_name = "N", default_value = "100000", hide_env = true,
+    #[arg(long, value_name = "N", default_value = "100000",
           value_parser = clap::value_parser!(u32).range(1..=MAX_REGISTRATIONS))]
     registrations: u32,
 }

@@ -29,8 +29,7 @@ const RIVALS: [Ipv4Addr; 2] = [Ipv4Addr::new(10, 99, 0, 1), Ipv4Addr::new(10, 99
 #[derive(Debug, Args)]
 pub(crate) struct Net {
     /// How long to send each stream
-    #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "3s",
-          value_parser = units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = units::milliseconds)]
     time: u64,
 }
 

@@ -26,37 +26,27 @@ const MAX_SHOWN: usize = 10;
 #[derive(Debug, Args)]
 pub(crate) struct Orders {
     /// Number of orders
-    #[arg(long, env = "SYNOD_ORDERS", value_name = "N", default_value = "10k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "10k", value_parser = units::count)]
     orders: u64,
     /// Number of orders open at once; with --kill, at most a fifth of all orders
-    #[arg(long, env = "SYNOD_IN_FLIGHT", value_name = "N", default_value = "1k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1k", value_parser = units::count)]
     in_flight: u64,
     /// Time after which an unpaid order is cancelled
-    #[arg(long, env = "SYNOD_DEADLINE", value_name = "TIME", default_value = "60s",
-          value_parser = units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = units::milliseconds)]
     deadline: u64,
     /// Number of nodes; one runs the agent, and the others are standbys
-    #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 1, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 1)]
     nodes: usize,
     #[command(flatten)]
     engine: EngineArg,
     /// Kill and restart the leader and then the agent's node during the run; skips DBOS
-    #[arg(long, env = "SYNOD_KILL", value_parser = units::switch(), hide_env = true)]
+    #[arg(long)]
     kill: bool,
     /// Number of orders for DBOS; 0 skips DBOS, and only equal numbers give a ratio [default: same as --orders]
-    #[arg(long, env = "SYNOD_RIVAL_ORDERS", value_name = "N", value_parser = units::count,
-          hide_env = true, conflicts_with = "kill")]
+    #[arg(long, value_name = "N", value_parser = units::count, conflicts_with = "kill")]
     rival_orders: Option<u64>,
     /// Python interpreter that has DBOS installed
-    #[arg(
-        long,
-        env = "SYNOD_PYTHON",
-        value_name = "FILE",
-        default_value = "python3",
-        hide_env = true
-    )]
+    #[arg(long, value_name = "FILE", default_value = "python3")]
     python: PathBuf,
 }
 

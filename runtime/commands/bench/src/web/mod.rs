@@ -28,38 +28,31 @@ const ACCOUNTS: &str = include_str!("accounts.pl");
 #[derive(Debug, Args)]
 pub(crate) struct Web {
     /// Run only this part; may be repeated
-    #[arg(long, env = "SYNOD_ONLY", value_enum, value_name = "PART", hide_env = true)]
+    #[arg(long, value_enum, value_name = "PART")]
     only: Vec<Part>,
     /// Number of writes of each kind to make one at a time
-    #[arg(long, env = "SYNOD_SINGLE", value_name = "N", default_value = "2k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "2k", value_parser = units::count)]
     single: u64,
     /// Number of concurrent live goals
-    #[arg(long, env = "SYNOD_GOALS", value_name = "N", default_value = "1k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1k", value_parser = units::count)]
     goals: u64,
     /// Number of events to send at full speed, both with and without live goals
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "300k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "300k", value_parser = units::count)]
     count: u64,
     /// Events per second while changes of live answers are measured
-    #[arg(long, env = "SYNOD_RATE", value_name = "N", default_value = "10k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "10k", value_parser = units::count)]
     rate: u64,
     /// Number of open pages
-    #[arg(long, env = "SYNOD_PAGES", value_name = "N", default_value = "1k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "1k", value_parser = units::count)]
     pages: u64,
     /// Number of clients, each of which makes one transfer at a time
-    #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 64, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 64)]
     clients: usize,
     /// Number of accounts
-    #[arg(long, env = "SYNOD_ACCOUNTS", value_name = "N", default_value = "100k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "100k", value_parser = units::count)]
     accounts: u64,
     /// Duration of each timed phase: events at --rate, open pages, and each kind of transfer
-    #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "10s",
-          value_parser = units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = units::milliseconds)]
     time: u64,
 }
 

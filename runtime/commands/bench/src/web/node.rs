@@ -12,7 +12,7 @@ use synod_cli::{Client, EngineArg, Failure};
 #[derive(Debug, Args)]
 pub(super) struct Subject {
     /// Measure the nodes of another synod executable, such as an earlier release
-    #[arg(long, env = "SYNOD_EXECUTABLE", value_name = "FILE", hide_env = true)]
+    #[arg(long, value_name = "FILE")]
     executable: Option<PathBuf>,
     #[command(flatten)]
     engine: EngineArg,

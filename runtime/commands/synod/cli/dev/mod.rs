@@ -13,7 +13,7 @@ use session::{Session, Setup};
 use std::path::PathBuf;
 use synod_api::ActAs;
 use synod_cli::client::block_on;
-use synod_cli::{EngineArg, Failure, Global, Out, Signals, Verb, Verdict, units};
+use synod_cli::{EngineArg, Failure, Global, Out, Signals, Verb, Verdict};
 use synod_verbs::project::{self, Project};
 use synod_verbs::test_files::tested_by;
 
@@ -39,20 +39,20 @@ pub(super) struct Dev {
     /// Prolog program [default: the program of synod.toml]
     file: Option<PathBuf>,
     /// First delete the facts and the log of earlier runs
-    #[arg(long, env = "SYNOD_DEV_RESET", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     reset: bool,
     /// Port of the console and the page; 0 for any [default: the first free one from 7700]
-    #[arg(long, env = "SYNOD_DEV_PORT", value_name = "PORT", hide_env = true)]
+    #[arg(long, value_name = "PORT")]
     port: Option<u16>,
     /// Test user, with claims as in 'eve={"role":"admin"}'; may be repeated
-    #[arg(long, env = "SYNOD_DEV_USER", value_name = "NAME[=JSON]", hide_env = true,
+    #[arg(long, value_name = "NAME[=JSON]",
           default_values = ["ada", "bob"], value_parser = links::test_user)]
     user: Vec<ActAs>,
     /// Deploy a save even if it has warnings or fails its tests
-    #[arg(long, env = "SYNOD_DEV_NO_STRICT", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     no_strict: bool,
     /// Also deploy this text file, which must be in or below the program's folder; may be repeated
-    #[arg(long, env = "SYNOD_WITH", value_name = "FILE", hide_env = true)]
+    #[arg(long, value_name = "FILE")]
     with: Vec<PathBuf>,
     #[command(flatten)]
     engine: EngineArg,

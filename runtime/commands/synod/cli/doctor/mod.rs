@@ -49,8 +49,7 @@ pub(super) static DOCTOR: Verb = Verb {
 #[derive(Debug, Args)]
 pub(crate) struct Doctor {
     /// Only remove the routes, rules and tracked flows that a killed node left in the kernel
-    #[arg(long, env = "SYNOD_FIX_NETWORK", hide_env = true,
-          value_parser = units::switch())]
+    #[arg(long)]
     fix_network: bool,
 }
 

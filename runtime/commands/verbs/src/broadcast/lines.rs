@@ -19,7 +19,7 @@ use serde_json::json;
 use std::io::{Cursor, Read};
 use std::path::{Path, PathBuf};
 use synod_api::{Once, json::text_of};
-use synod_cli::{Failure, Global, Out, Progress, Signals, Verdict, say, units};
+use synod_cli::{Failure, Global, Out, Progress, Signals, Verdict, say};
 
 /// The maximum number of wrong lines that are named.
 const MAX_NAMED: usize = 10;
@@ -28,19 +28,17 @@ const MAX_NAMED: usize = 10;
 #[derive(Debug, Args)]
 pub(super) struct LineArgs {
     /// Send one event per line of this file; `-` reads stdin, and sends piped lines as they arrive
-    #[arg(long, env = "SYNOD_LINES", hide_env = true, value_name = "FILE")]
+    #[arg(long, value_name = "FILE")]
     #[arg(help_heading = "Events from a file")]
     pub(super) lines: Option<PathBuf>,
     /// Template that turns a line's columns into an event, such as 'deposit(Name, Amount)'
-    #[arg(long = "term", env = "SYNOD_TERM", hide_env = true, value_name = "TEMPLATE",
+    #[arg(long = "term", value_name = "TEMPLATE",
           value_parser = Template::parse, requires = "lines")]
     #[arg(help_heading = "Events from a file")]
     template: Option<Template>,
     /// Format of the file [default: detected from the content]
     #[arg(
         long,
-        env = "SYNOD_FORMAT",
-        hide_env = true,
         value_enum,
         hide_possible_values = true,
         value_name = "jsonl|csv",
@@ -49,12 +47,11 @@ pub(super) struct LineArgs {
     #[arg(help_heading = "Events from a file")]
     format: Option<Format>,
     /// Print the events without sending them
-    #[arg(long, env = "SYNOD_DRY_RUN", hide_env = true, requires = "lines",
-          value_parser = units::switch())]
+    #[arg(long, requires = "lines")]
     #[arg(help_heading = "Events from a file")]
     dry_run: bool,
     /// Resume an interrupted run of the same command, from the mark that it printed
-    #[arg(long, env = "SYNOD_RESUME", hide_env = true, value_name = "MARK", requires = "lines")]
+    #[arg(long, value_name = "MARK", requires = "lines")]
     #[arg(help_heading = "Events from a file")]
     resume: Option<Mark>,
 }

@@ -10,15 +10,15 @@ pub(super) struct WaitArgs {
     /// Wait for the handler, and print its reply
     ///
     /// Exits with 1 if the handler refuses the event or fails, or if no handler matches.
-    #[arg(long, env = "SYNOD_WAIT", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(help_heading = "Waiting for a reply")]
     wait: bool,
     /// With --wait, wait for this agent only; all agents still handle the event [default: the first that replies]
-    #[arg(long, env = "SYNOD_WAIT_AGENT", value_name = "NAME", hide_env = true)]
+    #[arg(long, value_name = "NAME")]
     #[arg(help_heading = "Waiting for a reply")]
     agent: Option<String>,
     /// With --wait, exit with 2 after this time; the event stays committed [default: 30s]
-    #[arg(long, env = "SYNOD_WAIT_TIMEOUT", value_name = "TIME", hide_env = true, value_parser = units::milliseconds)]
+    #[arg(long, value_name = "TIME", value_parser = units::milliseconds)]
     #[arg(help_heading = "Waiting for a reply")]
     timeout: Option<u64>,
 }

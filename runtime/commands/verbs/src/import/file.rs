@@ -16,7 +16,7 @@ use std::fs::File;
 use std::io::{Read, Seek};
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
-use synod_cli::{Failure, say, units};
+use synod_cli::{Failure, say};
 use synod_core::kb::{Indicator, MAX_PREDICATES};
 use synod_store::past::check_importable;
 use synod_term::Term;
@@ -39,33 +39,24 @@ pub(super) struct FileArgs {
     /// File of Prolog facts, CSV, JSON or JSON Lines; `-` reads stdin
     file: PathBuf,
     /// How a row becomes a fact: `item` takes all columns in order, and 'item(Id, Name:string)' takes them by name
-    #[arg(long = "term", env = "SYNOD_TERM", hide_env = true, value_name = "NAME|TEMPLATE",
-          value_parser = Shape::parse)]
+    #[arg(long = "term", value_name = "NAME|TEMPLATE", value_parser = Shape::parse)]
     shape: Option<Shape>,
     /// Format of the file [default: detected from the name or content]
-    #[arg(
-        long,
-        env = "SYNOD_FORMAT",
-        hide_env = true,
-        value_enum,
-        hide_possible_values = true,
-        value_name = "pl|csv|jsonl"
-    )]
+    #[arg(long, value_enum, hide_possible_values = true, value_name = "pl|csv|jsonl")]
     format: Option<Format>,
     /// Encoding of the file, such as windows-1252 [default: UTF-8, UTF-16, or Latin-1 where that is clear]
-    #[arg(long, env = "SYNOD_ENCODING", hide_env = true, value_name = "NAME", value_parser = encoding)]
+    #[arg(long, value_name = "NAME", value_parser = encoding)]
     encoding: Option<&'static Encoding>,
     /// Read numbers that are written as 1.234,5
-    #[arg(long, env = "SYNOD_DECIMAL_COMMA", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(help_heading = "CSV input")]
     decimal_comma: bool,
     /// Read numbers that are written as 1,234.5
-    #[arg(long, env = "SYNOD_DECIMAL_POINT", hide_env = true, value_parser = units::switch(),
-          conflicts_with = "decimal_comma")]
+    #[arg(long, conflicts_with = "decimal_comma")]
     #[arg(help_heading = "CSV input")]
     decimal_point: bool,
     /// Treat the first row as data, and take the columns in order
-    #[arg(long, env = "SYNOD_NO_HEADER", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(help_heading = "CSV input")]
     no_header: bool,
 }

@@ -14,32 +14,13 @@ const MAX_REMEMBERED: usize = 16_000_000;
 #[derive(Debug, Args)]
 pub(super) struct IntoArgs {
     /// Predicate whose declared columns are matched with the header, or with the keys of JSON
-    #[arg(
-        long,
-        env = "SYNOD_INTO",
-        hide_env = true,
-        value_name = "NAME",
-        conflicts_with = "shape"
-    )]
+    #[arg(long, value_name = "NAME", conflicts_with = "shape")]
     pub(super) into: Option<String>,
     /// With --into: take a column of the file for a declared one, as in 'Item no.=id'
-    #[arg(
-        long,
-        env = "SYNOD_RENAME",
-        hide_env = true,
-        value_name = "NAME=COLUMN",
-        requires = "into"
-    )]
+    #[arg(long, value_name = "NAME=COLUMN", requires = "into")]
     rename: Vec<String>,
     /// With --into: leave out columns of the file; '*' stands for all that are not declared
-    #[arg(
-        long,
-        env = "SYNOD_IGNORE",
-        hide_env = true,
-        value_name = "NAMES",
-        requires = "into",
-        value_delimiter = ','
-    )]
+    #[arg(long, value_name = "NAMES", requires = "into", value_delimiter = ',')]
     ignore: Vec<String>,
 }
 

@@ -20,7 +20,7 @@ use serde_json::json;
 use synod_api::{Code, ImportedFacts, InvariantInfo, RevisedFacts};
 use synod_cli::client::{block_on, parse_json};
 use synod_cli::{
-    CallError, Client, Failure, Global, Signals, Verb, Verdict, encode, say, units, upload, whole,
+    CallError, Client, Failure, Global, Signals, Verb, Verdict, encode, say, upload, whole,
 };
 use synod_term::Term;
 
@@ -56,35 +56,28 @@ pub(crate) struct Import {
     #[command(flatten)]
     space: SpaceArg,
     /// Replace all facts of the file's predicates, atomically
-    #[arg(long, env = "SYNOD_REPLACE", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     replace: bool,
     /// Update the facts whose key is in the file and add the other rows, atomically
-    #[arg(long, env = "SYNOD_UPDATE", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     update: bool,
     /// Key of --update: names or numbers of columns [default: the first declared `unique`]
-    #[arg(
-        long,
-        env = "SYNOD_BY",
-        hide_env = true,
-        value_name = "COLUMNS",
-        value_delimiter = ',',
-        requires = "update"
-    )]
+    #[arg(long, value_name = "COLUMNS", value_delimiter = ',', requires = "update")]
     by: Vec<String>,
     /// Add the rows that the space lacks, and skip those that equal its facts
-    #[arg(long, env = "SYNOD_MISSING", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(hide_short_help = true)]
     missing: bool,
     /// Add the rows that no import of this file has added, whatever facts the space has now
-    #[arg(long, env = "SYNOD_ONLY_NEW", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(hide_short_help = true)]
     only_new: bool,
     /// Add all facts, even if the space has them
-    #[arg(long, env = "SYNOD_AGAIN", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(hide_short_help = true)]
     again: bool,
     /// Write nothing: check and print the facts, or what --replace or --update would change
-    #[arg(long, env = "SYNOD_DRY_RUN", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     dry_run: bool,
 }
 

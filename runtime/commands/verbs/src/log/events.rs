@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use std::collections::VecDeque;
 use std::path::Path;
-use synod_cli::{Failure, Global, Progress, Verdict, table::bytes, units};
+use synod_cli::{Failure, Global, Progress, Verdict, table::bytes};
 use synod_store::past::export::PIECE;
 use synod_store::past::{Filter, Span};
 
@@ -16,14 +16,12 @@ use synod_store::past::{Filter, Span};
 #[derive(Clone, Debug, Args)]
 pub(super) struct EventArgs {
     /// Export only the events, one per line
-    #[arg(long, env = "SYNOD_EVENTS", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     #[arg(help_heading = "Events as a table")]
     events: bool,
     /// Format of the table [default: csv if FILE ends in .csv, otherwise jsonl]
     #[arg(
         long,
-        env = "SYNOD_FORMAT",
-        hide_env = true,
         value_enum,
         hide_possible_values = true,
         value_name = "jsonl|csv",
@@ -32,18 +30,11 @@ pub(super) struct EventArgs {
     #[arg(help_heading = "Events as a table")]
     format: Option<Format>,
     /// Export only events that match this template, one column per variable: 'deposit(Name, Amount)'
-    #[arg(long, env = "SYNOD_TERM", hide_env = true, value_name = "TEMPLATE",
-          value_parser = Template::parse, requires = "events")]
+    #[arg(long, value_name = "TEMPLATE", value_parser = Template::parse, requires = "events")]
     #[arg(help_heading = "Events as a table")]
     term: Option<Template>,
     /// Also export the events of this space, merged by time; may be repeated
-    #[arg(
-        long = "with",
-        env = "SYNOD_WITH",
-        hide_env = true,
-        value_name = "SPACE",
-        requires = "events"
-    )]
+    #[arg(long = "with", value_name = "SPACE", requires = "events")]
     #[arg(help_heading = "Events as a table")]
     others: Vec<String>,
 }

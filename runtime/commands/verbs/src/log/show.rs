@@ -23,17 +23,16 @@ pub(crate) struct Show {
     #[command(flatten)]
     filter: FilterArgs,
     /// Show only changes to facts that match this pattern, such as 'account(alice, _)'
-    #[arg(long, env = "SYNOD_FACT", value_name = "PATTERN", hide_env = true,
+    #[arg(long, value_name = "PATTERN",
           value_parser = |text: &str| filter::fact(text).map(|_| text.to_owned()))]
     fact: Option<String>,
     #[command(flatten)]
     span: SpanArgs,
     /// Show only the last N matching entries
-    #[arg(short = 'n', long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true,
-          value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(short = 'n', long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     limit: Option<u32>,
     /// Print nothing; the exit status tells whether an entry matches
-    #[arg(short, long, env = "SYNOD_QUIET", hide_env = true)]
+    #[arg(short, long)]
     quiet: bool,
 }
 

@@ -147,21 +147,19 @@ pub(super) fn spaces(data: &Path) -> Result<Vec<PathBuf>, Failure> {
 #[derive(Clone, Debug, Args)]
 pub(super) struct SpanArgs {
     /// Start at this log index
-    #[arg(long, env = "SYNOD_FROM", value_name = "INDEX", hide_env = true)]
+    #[arg(long, value_name = "INDEX")]
     #[arg(help_heading = "Range")]
     from: Option<u64>,
     /// End at this log index, inclusive
-    #[arg(long, env = "SYNOD_TO", value_name = "INDEX", hide_env = true)]
+    #[arg(long, value_name = "INDEX")]
     #[arg(help_heading = "Range")]
     to: Option<u64>,
     /// Start at this time (UTC), such as 2025-01-31T09:30:00Z, 2025-01-31, 09:30, 2h ago or yesterday
-    #[arg(long, env = "SYNOD_SINCE", value_name = "TIME", value_parser = filter::time,
-          hide_env = true)]
+    #[arg(long, value_name = "TIME", value_parser = filter::time)]
     #[arg(help_heading = "Range")]
     since: Option<u64>,
     /// End at this time, inclusive; a date means 00:00 on that day
-    #[arg(long, env = "SYNOD_UNTIL", value_name = "TIME", value_parser = filter::time,
-          hide_env = true)]
+    #[arg(long, value_name = "TIME", value_parser = filter::time)]
     #[arg(help_heading = "Range")]
     until: Option<u64>,
 }
@@ -187,16 +185,15 @@ pub(super) struct FilterArgs {
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     /// Show only entries with facts, events or terms in datagrams of this name and arity
-    #[arg(long, env = "SYNOD_FUNCTOR", value_name = "NAME/ARITY", value_parser = filter::functor,
-          hide_env = true)]
+    #[arg(long, value_name = "NAME/ARITY", value_parser = filter::functor)]
     functor: Option<String>,
     #[command(flatten)]
     calls: CallArgs,
     /// Also show the recorded inputs of calls
-    #[arg(long, env = "SYNOD_INPUTS", hide_env = true)]
+    #[arg(long)]
     inputs: bool,
     /// Show every entry whole, with Synod's own facts and notes, and those that are only bookkeeping
-    #[arg(long, env = "SYNOD_LOG_ALL", hide_env = true)]
+    #[arg(long)]
     all: bool,
 }
 

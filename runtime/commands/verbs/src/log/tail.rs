@@ -17,7 +17,7 @@ pub(crate) struct Tail {
     #[command(flatten)]
     filter: FilterArgs,
     /// Start at this log index [default: the next entry]
-    #[arg(long, env = "SYNOD_FROM", value_name = "INDEX", hide_env = true)]
+    #[arg(long, value_name = "INDEX")]
     from: Option<u64>,
 }
 

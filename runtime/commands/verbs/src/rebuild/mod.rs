@@ -11,7 +11,7 @@ use std::time::Duration;
 use synod_api::{AgentInfo, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::client::block_on;
 use synod_cli::{
-    CallError, Client, Failure, Global, Out, Progress, Table, Verb, Verdict, encode, say, units,
+    CallError, Client, Failure, Global, Out, Progress, Table, Verb, Verdict, encode, say,
 };
 use synod_programs::sources;
 use tokio::time::sleep;
@@ -56,19 +56,19 @@ pub(crate) struct Rebuild {
     file: Option<PathBuf>,
     /// Start at this log index or time, or at the log's `beginning` [default: where the agent started, if the log is
     /// complete]
-    #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
+    #[arg(long, value_name = "PLACE")]
     from: Option<String>,
     /// For a deployed agent, also deploy this text file, which must be in or below the program's folder; may be repeated
-    #[arg(long, env = "SYNOD_WITH", value_name = "FILE", hide_env = true)]
+    #[arg(long, value_name = "FILE")]
     with: Vec<PathBuf>,
     /// Accept the rebuild as soon as it has caught up, if that is safe
     ///
     /// The swap is refused if handlers or calls have failed or were skipped, if facts or terms would be lost, if the two programs differ in
     /// their pending activities, or if the differences may have another cause than the changed program.
-    #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     swap: bool,
     /// With --swap, swap even if that is unsafe, and print warnings instead
-    #[arg(long, env = "SYNOD_SWAP_FORCE", hide_env = true, requires = "swap", value_parser = units::switch())]
+    #[arg(long, requires = "swap")]
     force: bool,
     #[command(flatten)]
     strict: StrictArgs,
@@ -90,10 +90,10 @@ enum Then {
         /// Name of the agent
         name: String,
         /// Never ask: swap if that is safe, and otherwise refuse, as `synod rebuild --swap` does
-        #[arg(long, env = "SYNOD_SWAP_SAFE", hide_env = true, value_parser = units::switch())]
+        #[arg(long)]
         safe: bool,
         /// Swap without asking, even if that is not safe; --safe overrides this
-        #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+        #[arg(short, long)]
         yes: bool,
     },
     /// Restore the old program and facts, after they have caught up with the events since the swap

@@ -49,41 +49,32 @@ pub(crate) struct Replay {
     #[command(flatten)]
     space: SpaceArg,
     /// Stop at this log index or time, such as 2025-01-31T09:30:00Z, 09:30 or 2h ago [default: now]
-    #[arg(long, env = "SYNOD_UNTIL", value_name = "INDEX|TIME", hide_env = true)]
+    #[arg(long, value_name = "INDEX|TIME")]
     until: Option<At>,
     /// Print the answers of this goal instead of all facts
-    #[arg(short, long, env = "SYNOD_QUERY", value_name = "GOAL", hide_env = true)]
+    #[arg(short, long, value_name = "GOAL")]
     query: Option<String>,
     /// Maximum number of answers or facts to print
-    #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
+    #[arg(long, value_name = "N")]
     limit: Option<u64>,
     /// Run this program on the triggers that an agent handled, and show the differences
-    #[arg(long, value_name = "PROGRAM", env = "SYNOD_REPLAY_AGENT", hide_env = true,
-          conflicts_with_all = ["query", "limit"])]
+    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["query", "limit"])]
     #[arg(help_heading = "Testing a program")]
     agent: Option<PathBuf>,
     /// Agent in the log to compare with [default: the program's file name, or the only agent]
-    #[arg(long, value_name = "NAME", env = "SYNOD_REPLAY_AS", hide_env = true, requires = "agent")]
+    #[arg(long, value_name = "NAME", requires = "agent")]
     #[arg(help_heading = "Testing a program")]
     name: Option<String>,
     /// Start at this log index
-    #[arg(long, value_name = "INDEX", env = "SYNOD_FROM", hide_env = true, requires = "agent")]
+    #[arg(long, value_name = "INDEX", requires = "agent")]
     #[arg(help_heading = "Testing a program")]
     from: Option<u64>,
     /// Speed of the replay
-    #[arg(
-        long,
-        value_enum,
-        default_value = "instant",
-        env = "SYNOD_PACE",
-        hide_env = true,
-        requires = "agent"
-    )]
+    #[arg(long, value_enum, default_value = "instant", requires = "agent")]
     #[arg(help_heading = "Testing a program")]
     pace: agent::Pace,
     /// Show all handler runs, not only those that differ
-    #[arg(long, requires = "agent", env = "SYNOD_ALL", hide_env = true,
-          value_parser = units::switch())]
+    #[arg(long, requires = "agent")]
     #[arg(help_heading = "Testing a program")]
     all: bool,
     /// Time limit for the goal, or for each handler [default: no limit]

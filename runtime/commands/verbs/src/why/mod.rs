@@ -64,13 +64,7 @@ pub(crate) struct Trace {
     /// Position of the event, the letter or a write of the call, such as 12.0 or 12-0, or its log index, such as 12; or a goal
     position: String,
     /// Show only the calls and exits of these predicates, each NAME/ARITY or NAME; may be repeated
-    #[arg(
-        long,
-        env = "SYNOD_TRACE_ONLY",
-        value_name = "PREDICATE",
-        value_delimiter = ',',
-        hide_env = true
-    )]
+    #[arg(long, value_name = "PREDICATE", value_delimiter = ',')]
     only: Vec<String>,
     #[command(flatten)]
     options: Options,
@@ -79,10 +73,10 @@ pub(crate) struct Trace {
 #[derive(Debug, Args)]
 struct Options {
     /// Use the facts as of this log index or time, such as 2025-01-31T09:30:00Z, 2h ago or now
-    #[arg(long, env = "SYNOD_AS_OF", value_name = "INDEX|TIME", hide_env = true)]
+    #[arg(long, value_name = "INDEX|TIME")]
     as_of: Option<At>,
     /// Maximum number of steps, up to 10000 [default: 500]
-    #[arg(long, env = "SYNOD_MAX_STEPS", value_name = "N", hide_env = true)]
+    #[arg(long, value_name = "N")]
     max_steps: Option<u32>,
 }
 

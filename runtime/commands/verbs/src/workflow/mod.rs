@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use requests::Asker;
 use synod_api::workflows::{WorkflowCommand, WorkflowStatus};
 use synod_cli::client::block_on;
-use synod_cli::{Failure, Global, Verb, Verdict, units};
+use synod_cli::{Failure, Global, Verb, Verdict};
 
 /// The verb `workflow`.
 pub static WORKFLOW: Verb = Verb {
@@ -41,10 +41,10 @@ pub(crate) enum Workflow {
         /// Select only keys that unify with this term, such as 'trip(_)'
         pattern: Option<String>,
         /// Select only workflows with this status; may be repeated
-        #[arg(long, env = "SYNOD_STATUS", hide_env = true, value_delimiter = ',', value_parser = WorkflowStatus::ALL.map(WorkflowStatus::name))]
+        #[arg(long, value_delimiter = ',', value_parser = WorkflowStatus::ALL.map(WorkflowStatus::name))]
         status: Vec<String>,
         /// Maximum number of workflows to print [default: 100 at a terminal, otherwise all]
-        #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
+        #[arg(long, value_name = "N")]
         limit: Option<u64>,
         #[command(flatten)]
         of: Owner,
@@ -81,7 +81,7 @@ pub(crate) enum Workflow {
         #[command(flatten)]
         it: Keyed,
         /// Do not wait for running activities; what they have done is not compensated
-        #[arg(long, env = "SYNOD_NOW", hide_env = true, value_parser = units::switch())]
+        #[arg(long)]
         now: bool,
     },
     /// Repeat the step at which a workflow is parked
@@ -90,10 +90,10 @@ pub(crate) enum Workflow {
         #[arg(required_unless_present = "all", conflicts_with = "all")]
         key: Option<String>,
         /// Resume all parked workflows
-        #[arg(long, env = "SYNOD_ALL", hide_env = true, value_parser = units::switch())]
+        #[arg(long)]
         all: bool,
         /// Pass over the parked compensation or end handler instead
-        #[arg(long, env = "SYNOD_SKIP", hide_env = true, value_parser = units::switch())]
+        #[arg(long)]
         skip: bool,
         #[command(flatten)]
         of: Owner,
@@ -122,7 +122,7 @@ pub(crate) struct Keyed {
 #[derive(Debug, Args)]
 pub(crate) struct Wait {
     /// Wait until the workflow has ended or is parked, and print its result
-    #[arg(long, env = "SYNOD_WAIT", hide_env = true, value_parser = units::switch())]
+    #[arg(long)]
     wait: bool,
 }
 

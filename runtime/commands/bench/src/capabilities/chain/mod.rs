@@ -40,17 +40,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 #[derive(Debug, Args)]
 pub(crate) struct Chain {
     /// How long each turn lasts
-    #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "2s",
-          value_parser = units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "2s", value_parser = units::milliseconds)]
     time: u64,
     /// Number of datagrams in flight at once, after the turns with one at a time
-    #[arg(long, env = "SYNOD_IN_FLIGHT", value_name = "N", default_value_t = 500, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 500)]
     in_flight: usize,
     /// Measure only this variant
-    #[arg(long, env = "SYNOD_ONLY", value_name = "VARIANT", hide_env = true)]
+    #[arg(long, value_name = "VARIANT")]
     only: Option<Variant>,
     /// Measure the nodes of another synod executable, such as an earlier release
-    #[arg(long, env = "SYNOD_EXECUTABLE", value_name = "FILE", hide_env = true)]
+    #[arg(long, value_name = "FILE")]
     executable: Option<PathBuf>,
 }
 

@@ -26,8 +26,7 @@ const MAX_SLOW_BYTES: u64 = 128 << 20;
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
     /// Size of the file
-    #[arg(long, env = "SYNOD_SIZE", value_name = "SIZE", default_value = "1GiB",
-          value_parser = units::bytes, hide_env = true)]
+    #[arg(long, value_name = "SIZE", default_value = "1GiB", value_parser = units::bytes)]
     size: u64,
 }
 

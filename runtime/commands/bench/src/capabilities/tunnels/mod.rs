@@ -38,8 +38,8 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug, Args)]
 pub(crate) struct Tunnel {
     /// How long to sustain each rate
-    #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "2s",
-          value_parser = synod_cli::units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "2s",
+          value_parser = synod_cli::units::milliseconds)]
     time: u64,
 }
 

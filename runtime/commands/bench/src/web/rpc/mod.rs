@@ -50,21 +50,19 @@ const CALLS: [(Call, &str, &str); 5] = [
 #[derive(Debug, Args)]
 pub(crate) struct Rpc {
     /// Number of clients, each of which makes one call at a time
-    #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 64, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 64)]
     clients: usize,
     /// Number of wallets
-    #[arg(long, env = "SYNOD_WALLETS", value_name = "N", default_value = "10k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "10k", value_parser = units::count)]
     wallets: u64,
     /// How long each kind of call is measured, after half as long a warm-up
-    #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "6s",
-          value_parser = units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "6s", value_parser = units::milliseconds)]
     time: u64,
     /// Measure what `:- agent(record(all)).` costs the calls that write, in place of the other figures
-    #[arg(long, env = "SYNOD_RECORDING", hide_env = true)]
+    #[arg(long)]
     recording: bool,
     /// Measure what typed columns with a unique key cost the calls that write, in place of the other figures
-    #[arg(long, env = "SYNOD_TYPED", hide_env = true, conflicts_with = "recording")]
+    #[arg(long, conflicts_with = "recording")]
     typed: bool,
     #[command(flatten)]
     subject: Subject,

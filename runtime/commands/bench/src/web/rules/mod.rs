@@ -41,7 +41,7 @@ const VALID_MS: u64 = 86_400_000;
 #[derive(Debug, Args)]
 pub(crate) struct Rules {
     /// Number of times to measure each count and write; a hundred times as many checks are measured
-    #[arg(long, env = "SYNOD_ROUNDS", value_name = "N", default_value_t = 20, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 20)]
     rounds: u64,
     #[command(flatten)]
     subject: Subject,

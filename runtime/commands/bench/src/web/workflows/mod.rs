@@ -35,23 +35,19 @@ static NEXT_ORDER: AtomicU64 = AtomicU64::new(1);
 #[derive(Debug, Args)]
 pub(crate) struct Workflows {
     /// Number of clients, each of which waits for one workflow at a time
-    #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 256, hide_env = true)]
+    #[arg(long, value_name = "N", default_value_t = 256)]
     clients: usize,
     /// Least number of workflows for each client by which a rate is measured
-    #[arg(long, env = "SYNOD_EACH", value_name = "N", default_value = "100",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "100", value_parser = units::count)]
     each: u64,
     /// Least time for which each rate is measured, after half as long a warm-up, and how long the idle node is
-    #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "6s",
-          value_parser = units::milliseconds, hide_env = true)]
+    #[arg(long, value_name = "TIME", default_value = "6s", value_parser = units::milliseconds)]
     time: u64,
     /// Number of steps of the loop
-    #[arg(long, env = "SYNOD_STEPS", value_name = "N", default_value = "10k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "10k", value_parser = units::count)]
     steps: u64,
     /// Number of workflows that stay waiting
-    #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "100k",
-          value_parser = units::count, hide_env = true)]
+    #[arg(long, value_name = "N", default_value = "100k", value_parser = units::count)]
     count: u64,
     #[command(flatten)]
     subject: Subject,
