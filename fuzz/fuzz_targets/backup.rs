@@ -26,7 +26,7 @@ fuzz_target!(|bytes: &[u8]| {
     check(&path);
 
     for (nth, index) in (0..2).zip(bytes.split(|byte| *byte == 0)) {
-        let (mut items, mut file) = Items::begin([nth; 16], Default::default());
+        let (mut items, mut file) = Items::begin([nth; 16]);
         file.extend(items.item(Kind::Piece, 3, |_| Ok::<_, ()>(())).expect("a piece"));
         file.extend(items.finish(index));
         std::fs::write(folder.path().join(format!("{nth}.synod")), file).expect("room");

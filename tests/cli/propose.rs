@@ -181,7 +181,7 @@ fn a_draft_that_is_wrong_is_refused_and_the_stream_goes_on() {
     assert_eq!(reply[&2], Reply::Refused("malformed".to_owned()));
     assert!(matches!(reply[&3], Reply::Committed(_)));
     // The session and the valid proposal.
-    assert_eq!(node.get("/v1/status")["spaces"][0]["index"], 2);
+    assert_eq!(node.get("/v1/status")["spaces"][0]["index"], 3);
 }
 
 #[test]

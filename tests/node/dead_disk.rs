@@ -54,6 +54,7 @@ fn a_node_whose_last_words_nobody_takes_ends_all_the_same() {
     command.stderr(Stdio::from(stderr));
     let mut node = Process::with_streams(command);
     node.until("listening on");
+    world.run_ok(["broadcast", "p(1)"]);
     while full.write(&[b'x'; 4096]).is_ok() {}
     while full.write(b"x").is_ok() {}
     fail_writes(node.pid());

@@ -10,32 +10,15 @@ use synod_store::FsDisk;
 use synod_store::folder::genesis_id;
 
 #[test]
-fn folder_exports_and_backups_keep_their_versions_until_one_of_the_spaces_rises() {
-    for words in [["space", "create", "s"], ["space", "correct-time", "local"]] {
-        let world = World::on_loopback();
-        let written = |verb: &[&str], name: String| {
-            let path = world.path().join(name);
-            world.run_ok(verb.iter().chain(&[path.to_str().unwrap()]));
-            fs::read(path).unwrap()
-        };
-        let check_versions = |folder: u8, export: u8, backup: u8| {
-            assert_eq!(
-                fs::read_to_string(world.data.join("version")).unwrap(),
-                format!("{folder}\n")
-            );
-            // Each version follows the name of its format.
-            let bytes = written(&["log", "export"], format!("export{folder}"));
-            assert_eq!(bytes[5 + usize::from(bytes[4] - 0x60)], export);
-            assert_eq!(written(&["backup"], format!("backup{folder}"))[25], backup);
-        };
-        let node = world.up(&["--no-mdns"]);
-        node.broadcast("tick");
-        check_versions(4, 3, 1);
-        world.run_ok(words);
-        check_versions(8, 4, 2);
-        assert!(world.run_ok(["log", "show", "--all", "--space", words[2]]).contains("level"));
-        node.down();
-    }
+fn local_rises_before_its_first_command_and_not_earlier() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let version = || fs::read_to_string(world.data.join("version")).unwrap();
+    assert_eq!((&*version(), &node.get("/v1/status")["spaces"][0]["index"]), ("4\n", &0.into()));
+    node.broadcast("tick");
+    assert_eq!(version(), "8\n");
+    let log = world.run_ok(["log", "show", "--all"]);
+    assert!(log.lines().next().unwrap().contains("level"), "{log}");
 }
 
 #[test]

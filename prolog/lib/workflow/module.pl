@@ -6,8 +6,8 @@ is a fact with the rest of its work, which is a goal. A *step* solves that goal 
 Only the agent's handlers take steps. Other transactions leave *mail* in a fact, and broadcast an event for each piece. Any
 writer can forge that event, so the event only says which piece to read. docs/reference/formats.md describes all these terms.
 
-Below feature level 4, a member may run Synod 0.4.0, and has to understand all that is stored. `is_current/0` fails then, and
-also where a replay or a rebuild repeats a step from that time. `is_fifth/0` is the same for level 5 and Synod 0.5.0.
+`is_current/0` fails where a replay or a rebuild repeats a step of Synod 0.4.0. `is_fifth/0` fails for a step of Synod 0.5.0, and
+also below feature level 5, where a member may run that version and has to understand all that is stored.
 
 Each engine adds a file that defines `call_goal(+Module, +Goal)`, `has_constraints(@Term)`, `origin/4`, `send_program/0`, and
 what choices.pl lists.

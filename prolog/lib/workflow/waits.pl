@@ -31,7 +31,6 @@ begin_wait(signal(Pattern, Timeout), at(Key, Id, N, _, _, _), _, _, signal(Patte
     add(Key, listener, listener(Id, N, Pattern)),
     begin_timeout(Timeout, Key, Id, N).
 begin_wait(until(Goal, Timeout), at(Key, Id, N, _, _, _), _, _, until(Goal, Timeout), rest) :-
-    host_do(workflow(needs_level(await_until/2))),
     watch_condition(Key, Id, N, Goal),
     begin_timeout(Timeout, Key, Id, N).
 begin_wait(end(Other), at(Key, Id, N, _, _, _), _, _, end(Other), rest) :-

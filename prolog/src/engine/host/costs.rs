@@ -102,9 +102,7 @@ impl Costs {
     /// Gives what a run has written since a point to its span, if it has one.
     pub(super) fn note_span(&self, facts: &mut Facts, place: usize, since: Savepoint) {
         let arrival = self.arrivals.get(place).filter(|it| !it.trace.is_empty());
-        if let Some(arrival) =
-            arrival.filter(|_| facts.level >= causes::LEVEL.0 && facts.savepoint() != since)
-        {
+        if let Some(arrival) = arrival.filter(|_| facts.savepoint() != since) {
             // The writes of a command that is full matter more than their trace.
             drop(facts.note(&causes::trace_note(&arrival.trace)));
         }

@@ -202,7 +202,7 @@ impl Batch {
 
     /// Notes in the command which handler has added each of its facts.
     pub(super) fn note_handlers(&self, facts: &mut Facts, start: &Start) {
-        if facts.level < causes::LEVEL.0 || facts.is_read_only() || self.repeats_runs(start) {
+        if facts.is_read_only() || self.repeats_runs(start) {
             return;
         }
         let mut others = 0..;

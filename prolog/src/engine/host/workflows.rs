@@ -11,9 +11,7 @@ mod steps;
 
 use super::lists::Batch;
 use super::{Host, Reply, cause, role, writes};
-use crate::engine::facts::Facts;
 use crate::engine::request::WorkflowRequest as R;
-use crate::engine::run::RunState;
 use crate::frame::{self, Effect, Start, Trigger};
 use crate::invariant::KEY_RULE;
 use crate::terms::arguments::{arguments, chars, encoded, index, take};
@@ -79,14 +77,12 @@ pub(super) fn request(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
         R::Shown(goal) if exceeds(goal, MAX_SHOWN_BYTES) => brief(goal),
         R::Shown(goal) => take(goal),
         R::IsCurrent => {
-            return Ok(has_current_workflows(&host.facts, &host.run, &host.batch).into());
+            return Ok(has_current_workflows(&host.batch).into());
         }
         R::IsFifth => return Ok(has_fifth_level(host).into()),
         R::MayCompensate(rest) => return Ok(program.may_compensate(rest).into()),
         R::HasHolder => {
-            return Ok((has_current_workflows(&host.facts, &host.run, &host.batch)
-                && host.run.recorded.is_none())
-            .into());
+            return Ok((has_current_workflows(&host.batch) && host.run.recorded.is_none()).into());
         }
         // No program sees this time, so it is no reason for `explore/2` to try more orders.
         R::Time => cause::event_seconds(host)?,
@@ -100,11 +96,7 @@ pub(super) fn request(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
                 .map(|()| Reply::Done);
         }
         R::MayLink(one, other) => {
-            check_level(&host.facts, &host.run, Term::atom("linked_workflows"))?;
             return host.workflows.slots.check_link(one, other).map(|()| Reply::Done);
-        }
-        R::NeedsLevel(what) => {
-            return check_level(&host.facts, &host.run, take(what)).map(|()| Reply::Done);
         }
         R::Warn(how, key, ending) => {
             return warn(host, &chars(how), key, ending).map(|()| Reply::Done);
@@ -128,27 +120,11 @@ fn warn(host: &mut Host, how: &str, key: &Term, ending: &Term) -> Result<(), Bal
     writes::add_effect(host, Effect::Log { level: frame::Level::Warning, text })
 }
 
-/// Whether no member can run Synod 0.4.0, which knows only the first version of workflows.
-fn has_fourth_level(facts: &Facts, run: &RunState) -> bool {
-    facts.level >= Level::FOURTH.0 || run.recorded.is_some()
-}
-
-/// The same, and not for a past run from before that: the log has only the triggers that it has caused then.
-fn has_current_workflows(facts: &Facts, run: &RunState, batch: &Batch) -> bool {
+/// Whether a step follows the second version of workflows. A past step of version 0.4.0 does not: the log has only the triggers
+/// that it has caused then.
+fn has_current_workflows(batch: &Batch) -> bool {
     let past = batch.handled_trigger().and_then(Trigger::position);
-    has_fourth_level(facts, run)
-        && past.is_none_or(|it| !(1..Level::FOURTH.0).contains(&it.committed_level))
-}
-
-fn check_level(facts: &Facts, run: &RunState, what: Term) -> Result<(), Ball> {
-    let why = "this needs feature level 4: upgrade all members, then resume the workflow";
-    let formal =
-        Term::structure("permission_error", [Term::atom("use"), Term::atom("feature"), what]);
-    if has_fourth_level(facts, run) {
-        Ok(())
-    } else {
-        Err(Term::structure("error", [formal, Term::atom(why)]))
-    }
+    past.is_none_or(|it| !(1..Level::FOURTH.0).contains(&it.committed_level))
 }
 
 /// Returns whether a trigger is for a workflow of this agent; `None` if it is for `on/1`.

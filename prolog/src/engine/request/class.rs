@@ -181,7 +181,7 @@ impl WorkflowRequest<'_> {
             | Self::MoreRuns(_) | Self::OwedBy(..) => Class::Read,
             Self::Module | Self::IsLoaded | Self::IsOwn(..) | Self::Kind(..) | Self::IsLocal(..) | Self::Rules(..)
             | Self::Handlers | Self::IsCurrent | Self::HasHolder | Self::Time | Self::Locates | Self::MayLink(..)
-            | Self::NeedsLevel(_) | Self::Recall(..) | Self::RunningKey | Self::Searched
+            | Self::Recall(..) | Self::RunningKey | Self::Searched
             | Self::HasChanged(_) | Self::IsFifth | Self::MayCompensate(_) => Class::Run,
             Self::BeginTrigger | Self::EndTrigger | Self::Spend | Self::Step(..) | Self::Keep(_) | Self::Undo(_)
             | Self::BeginSearch(_) | Self::UndoSearch | Self::EndSearch => Class::Savepoint,

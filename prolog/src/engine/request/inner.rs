@@ -61,7 +61,6 @@ requests! {
         "locates" => Locates,
         "may_start" => MayStart(key, goal),
         "may_link" => MayLink(one, other),
-        "needs_level" => NeedsLevel(what),
         "warn" => Warn(how, key, ending),
 
         // Conversions.

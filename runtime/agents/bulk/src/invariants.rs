@@ -99,7 +99,7 @@ pub fn rehearse<'a>(
     reported: &'a [Vec<u8>],
 ) -> BoxFuture<'a, Result<(), ErrorBody>> {
     Box::pin(async move {
-        let own = invariants_of(space, "", reported).await?;
+        let own = invariants_of("", reported);
         for _ in 0..MAX_ATTEMPTS {
             let (known, _) = in_force(space).await?;
             let mut new = own.clone();

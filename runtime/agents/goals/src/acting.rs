@@ -4,13 +4,12 @@ use crate::thrown::seal_of;
 use synod_api::Visitor;
 use synod_bulk::subjects::keys::provide;
 use synod_context::{AgentHandle, Context};
-use synod_core::level::Level;
 
 /// Logs a request, if an administrator makes it as a user. `request` must have no values, which may be secret.
 pub async fn log(context: &Context, agent: &AgentHandle, visitor: Option<&Visitor>, request: &str) {
     let Some(user) = visitor.filter(|it| it.is_acted()) else { return };
     // The line is sealed, so that `synod forget` erases the user's name.
-    if agent.space.level() >= Level::THIRD && !agent.space.subjects().has_keys() {
+    if !agent.space.subjects().has_keys() {
         Box::pin(provide(&context.peers, &agent.space)).await;
     }
     let place = if user.scope.is_some() { " of another member" } else { "" };

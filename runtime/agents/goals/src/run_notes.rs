@@ -5,20 +5,11 @@ use bytes::Bytes;
 use synod_bulk::subjects::keys::provide;
 use synod_context::Context;
 use synod_core::command::{Command, Op};
-use synod_core::level::Level;
 use synod_core::runs::{RunNote, encode_fitted};
 use synod_space::Space;
 
-/// Seals the notes of goals, or drops them if the space has none yet.
-pub(crate) async fn seal_goals(
-    context: &Context,
-    space: &Space,
-    ops: &mut Vec<Op>,
-    destroyed: u64,
-) {
-    if space.level() < Level::THIRD {
-        return ops.retain(|op| RunNote::in_op(op).is_none());
-    }
+/// Seals the notes of goals.
+pub(crate) async fn seal_goals(context: &Context, space: &Space, ops: &mut [Op], destroyed: u64) {
     let has_users = ops.iter().filter_map(RunNote::in_op).any(|note| RunNote::is_of_user(note));
     if has_users && !space.subjects().has_keys() {
         Box::pin(provide(&context.peers, space)).await;

@@ -57,8 +57,6 @@ pub struct Loaded {
     pub declared: Vec<Declaration>,
     /// As encoded facts without an owner.
     pub invariants: Arc<[Vec<u8>]>,
-    /// Whether the space could store them only without their dialect when the program was loaded.
-    pub lacks_dialects: bool,
     /// Its rules for facts of an earlier shape.
     pub migrations: Vec<Migration>,
     /// The digests of the rules of its migrations, in their order. An engine for goals reports no files, and so has none.
@@ -125,10 +123,7 @@ impl Loaded {
         declared.extend(self.filter_heads.iter().flat_map(|it| Filter::annotations(it, datagrams)));
         declared.extend(annotations::of_links(&self.exports, &self.imports));
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
-        // The core only compares these. With one more, the first load after the space has got dialects counts as a change,
-        // and so claims the agent anew, which stores its invariants with their dialect.
-        let extra = self.lacks_dialects.then(Vec::new);
-        let invariants = self.invariants.iter().cloned().chain(extra).collect();
+        let invariants = self.invariants.iter().cloned().collect();
         let mut layout = self.layout.clone();
         if layout.count > 0 {
             layout.files = self.files_hash();

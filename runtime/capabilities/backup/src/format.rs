@@ -1,10 +1,9 @@
 //! The items that a backup's file consists of, as bytes. The grammar is `backup.cddl`.
 
 use std::ops::Range;
-use synod_core::level::Level;
 
-/// The highest version of the format that can be read.
-pub const VERSION: u32 = Level::SUPPORTED.format_version(1);
+/// The version of the format. Version 1 has the same bytes, and only spaces of the first feature level.
+pub const VERSION: u32 = 2;
 /// The maximum length of a piece, in bytes.
 pub const PIECE: usize = 1 << 20;
 /// The maximum length of an index, in bytes.
@@ -65,10 +64,10 @@ pub struct Items {
 }
 
 impl Items {
-    /// Begins a backup of spaces up to a level. Returns its header, too.
-    pub fn begin(id: BackupId, level: Level) -> (Self, Vec<u8>) {
+    /// Begins a backup. Returns its header, too.
+    pub fn begin(id: BackupId) -> (Self, Vec<u8>) {
         let mut content = MAGIC.to_vec();
-        content.extend(level.format_version(1).to_be_bytes());
+        content.extend(VERSION.to_be_bytes());
         content.extend(id);
         let mut header = TAG.to_vec();
         push_head(&mut header, 0, content.len());
@@ -193,19 +192,22 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_are_as_they_were_released() {
-        let (mut items, header) = Items::begin(ID, Level::FIRST);
+    fn the_bytes_are_those_of_the_last_release_and_the_first_version_is_read() {
+        let first: Option<[u8; 47]> =
+            synod_api::hex::fixed(&include_str!("../golden/backup.hex")[..94]);
+        assert_eq!(read_header(&first.unwrap()), Ok(ID));
+        let (mut items, header) = Items::begin(ID);
         let mut all = header;
         all.extend(piece(&mut items, b"abc"));
         all.extend(items.finish(b"{}"));
         let hex: String = all.iter().map(|byte| format!("{byte:02x}")).collect();
-        assert_eq!(hex, include_str!("../golden/backup.hex").trim_end());
+        assert_eq!(hex, include_str!("../golden/backup-2.hex").trim_end());
         assert_eq!(all[..HEADER_BYTES as usize].len(), 47);
     }
 
     #[test]
     fn an_item_is_valid_in_its_place_only() {
-        let (mut items, header) = Items::begin(ID, Level::FIRST);
+        let (mut items, header) = Items::begin(ID);
         assert_eq!(read_header(&header), Ok(ID));
         let at = items.offset();
         let item = piece(&mut items, b"abc");
@@ -223,7 +225,7 @@ mod tests {
 
     #[test]
     fn a_header_tells_what_else_a_file_is() {
-        let (_, header) = Items::begin(ID, Level::FIRST);
+        let (_, header) = Items::begin(ID);
         assert_eq!(read_header(b""), Err(HeaderFlaw::Foreign));
         assert_eq!(
             read_header(b"PK\x03\x04 and so on, for more than a header"),

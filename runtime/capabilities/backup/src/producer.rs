@@ -41,7 +41,7 @@ pub struct Producer {
 impl Producer {
     /// Begins a backup that continues an earlier one as far as possible.
     pub fn new(source: Source, label: Label, base: Base) -> Self {
-        let (items, header) = Items::begin(label.id, source.level);
+        let (items, header) = Items::begin(label.id);
         let index = Index {
             id: hex(&label.id),
             previous: None,

@@ -10,14 +10,13 @@ use std::path::{Component, Path, PathBuf};
 use synod_api::hex::{fixed, hex};
 use synod_api::{REBUILD_SUFFIX, RunRequest};
 use synod_context::{DEPLOYED_FOLDER, MISSED_FILE};
-use synod_core::level::Level;
 use synod_core::log::Reader;
 use synod_core::log::disk::DiskError;
 use synod_core::snapshot::{self, SnapshotError};
 use synod_core::subject::Subjects;
 use synod_programs::{choice, sources};
 use synod_space::Space;
-use synod_store::folder::{ACCESS, DEFAULT_SPACE, level_bound, opened_spaces};
+use synod_store::folder::{ACCESS, DEFAULT_SPACE, opened_spaces};
 use synod_store::past::Past;
 use synod_store::{FsDisk, files};
 
@@ -43,8 +42,6 @@ pub struct Source {
     pub gaps: Gaps,
     /// The agents that the node's open spaces know, each with the hash of its program.
     pub known: Vec<(String, [u8; 32])>,
-    /// A level that none of its spaces has passed.
-    pub level: Level,
 }
 
 /// So many files are opened at once. What is open can be read even if it is removed meanwhile; a log with more segments
@@ -136,7 +133,6 @@ impl Source {
                 self.files.push(SourceFile::of_bytes(setting, content));
             }
         }
-        self.level = self.level.max(level_bound(&folder));
         self.spaces.push(SpaceEntry { entry: Some(reader.last_index()), ..entry });
         Ok(())
     }

@@ -127,7 +127,7 @@ impl Tunnels {
         check(request)?;
         transport(request)?;
         if let Some(space) = file.space(&request.name, request.order.as_ref()) {
-            ordering::check(&**host, &space, request)?;
+            ordering::check(&**host, &space)?;
         }
         if let Some(why) = Admitted::new(request, file, net, host)?.trouble() {
             return Err(why);

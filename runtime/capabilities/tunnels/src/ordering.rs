@@ -2,21 +2,18 @@
 //! them. This module proposes those to the space, and waits while the space cannot take them.
 
 use crate::bound::BoundSpace;
-use crate::types::{TunnelOrder, TunnelRequest};
+use crate::types::TunnelOrder;
 use crate::unordered::Unordered;
 use parking_lot::{Mutex, MutexGuard};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::Host;
 use synod_core::apply::Outcome;
 use synod_core::command::Command;
-use synod_core::datagrams::{
-    Batch, BatchSize, Captured, Capturer, Counts, End, Publisher, SITES_AND_IPV6, label,
-};
+use synod_core::datagrams::{Batch, BatchSize, Captured, Capturer, Counts, End, Publisher, label};
 use synod_core::time::Time;
 use synod_space::{Ended, NotProposed, OBSERVER_ERROR, Reply, Space};
 use synod_store::folder::random;
@@ -55,8 +52,6 @@ pub(super) struct Ordering {
     started: Instant,
     publisher: Mutex<Publisher>,
     unordered: tokio::sync::Mutex<Unordered>,
-    /// Whether its events are such as earlier releases do not know.
-    needs_level: AtomicBool,
     /// The sources as events name them, each with the address at which it receives.
     sources: Mutex<Recent<SocketAddr, IpAddr, MAX_SOURCES>>,
     /// The socket that has last sent answers of agents.
@@ -71,11 +66,7 @@ pub(super) struct Ordering {
 }
 
 /// Checks whether a tunnel's datagrams can become events of a space.
-pub(super) fn check(
-    host: &dyn Host,
-    bound: &BoundSpace,
-    request: &TunnelRequest,
-) -> Result<(), ErrorBody> {
+pub(super) fn check(host: &dyn Host, bound: &BoundSpace) -> Result<(), ErrorBody> {
     let name = &bound.name;
     let space = bound.find(host).map_err(|why| {
         let help = "`synod space create` or `join` makes one, and `synod space list` shows them";
@@ -85,14 +76,7 @@ pub(super) fn check(
     if space.observer_status().is_some() {
         return Err(error(Code::Observer, format!("--order {name}: {OBSERVER_ERROR}")));
     }
-    // A space that is new here gets its level in a moment.
-    let needs_level = request.site.is_some() || request.groups.iter().any(IpAddr::is_ipv6);
-    match space.levels().check_level(SITES_AND_IPV6) {
-        Err(why) if needs_level && space.levels().level_remark().is_some() => {
-            Err(error(Code::Refused, format!("--order with --site or a group of IPv6: {why}")))
-        }
-        _ => Ok(()),
-    }
+    Ok(())
 }
 
 impl Ordering {
@@ -103,7 +87,6 @@ impl Ordering {
             format!("the node was killed, so up to {most} datagrams that it had captured may be missing from the space {}", space.name)
         });
         Self {
-            needs_level: by.site.is_some().into(),
             space,
             by,
             after_kill,
@@ -128,7 +111,6 @@ impl Ordering {
             let from = SocketAddr::new(from.ip(), from.port());
             let group = if is_broadcast(to.ip()) { Ipv4Addr::BROADCAST.into() } else { to.ip() };
             sources.insert(from, source.ip());
-            self.needs_level.fetch_or(to.is_ipv6(), Relaxed);
             publisher.offer(Captured {
                 at,
                 to: SocketAddr::new(group, to.port()),
@@ -284,9 +266,6 @@ impl Ordering {
     /// Proposes the datagrams that are due. Returns false if the space is busy, and fails if it takes no proposals.
     async fn propose(&self, proposer: &mut Proposer) -> Result<bool, String> {
         let space = self.writable_space(&*proposer.host)?;
-        if self.needs_level.load(Relaxed) {
-            space.proposer().raise_if_alone(SITES_AND_IPV6).map_err(|why| why.to_string())?;
-        }
         if proposer.session_of.is_some_and(|(id, _)| id != space.id()) {
             // The name is that of another space by now.
             self.publisher().clear_session();
@@ -345,9 +324,6 @@ impl Ordering {
     fn writable_space(&self, host: &dyn Host) -> Result<Space, String> {
         let space = self.space.find(host).map_err(|why| why.message)?;
         space.check_writes().map_err(|why| why.to_string())?;
-        if self.needs_level.load(Relaxed) {
-            space.levels().check_level(SITES_AND_IPV6).map_err(|why| why.to_string())?;
-        }
         Ok(space)
     }
 

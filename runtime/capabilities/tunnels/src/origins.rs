@@ -13,7 +13,6 @@ use std::sync::Weak;
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_bridge::PeerId;
-use synod_core::datagrams::SITES_AND_IPV6;
 use synod_net::{Net, Place};
 use synod_space::Space;
 use synod_udp_shim::network::LocalAddresses;
@@ -57,10 +56,8 @@ pub(super) fn is_ordered_into(table: &Table, net: Option<&Weak<Net>>, space: &Sp
     let (membership, id) = (space.membership(), short(&space.id()));
     let peers = membership.members().values().filter_map(|it| PeerId::from_bytes(&it.peer).ok());
     peers.filter(|peer| *peer != net.me()).any(|peer| {
-        net.nodes().record_of(peer).is_none_or(|record| match space.level() < SITES_AND_IPV6 {
-            // Earlier releases do not say what their tunnels do.
-            true => !record.tunnels.is_empty(),
-            false => record.tunnels.iter().filter_map(|it| read(it)).any(|it| it[1] == id),
+        net.nodes().record_of(peer).is_none_or(|record| {
+            record.tunnels.iter().filter_map(|it| read(it)).any(|it| it[1] == id)
         })
     })
 }

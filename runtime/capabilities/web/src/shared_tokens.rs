@@ -16,7 +16,6 @@ use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::{Host, Role};
-use synod_core::level::Level;
 use synod_core::registry::{Entry, Registry};
 use synod_space::Space;
 use tokio::time::{Instant, sleep, timeout};
@@ -67,10 +66,7 @@ fn out_of_contact() -> ErrorBody {
 
 /// Whether a space can keep tokens.
 pub(crate) fn keeps_tokens(space: &Space) -> bool {
-    !space.is_alone()
-        && !space.is_observed()
-        && !space.is_left_behind()
-        && space.level() >= Level::SECOND
+    !space.is_alone() && !space.is_observed() && !space.is_left_behind()
 }
 
 /// Returns how the id of the space begins that keeps a token, if one does.

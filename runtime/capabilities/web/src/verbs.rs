@@ -116,7 +116,7 @@ async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
             {
                 say(format_args!(
                     "synod: the token is valid on this node only: for a token that all members \
-                     accept, make it on a member once none of them runs 0.2.0"
+                     accept, make it on a member"
                 ));
             }
             if out.is_json() {

@@ -138,12 +138,6 @@ pub trait View {
     fn applied(&self) -> u64;
     /// Whether there may be an event at a position or after it.
     fn has_event_from(&self, from: Position) -> bool;
-    /// Whether the space takes notes, and the other commands of the second feature level.
-    fn has_second_level(&self) -> bool;
-    /// Whether it takes the notes of runs.
-    fn has_third_level(&self) -> bool {
-        self.has_second_level()
-    }
     /// Whether it takes letters within transactions, and keeps any number of them.
     fn has_fifth_level(&self) -> bool;
     /// Whether it keeps the spellings of what comes from outside, such as the messages in records.

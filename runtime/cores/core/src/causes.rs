@@ -11,12 +11,8 @@
 use crate::apply::{Change, Effect};
 use crate::command::Op;
 use crate::kb::Position;
-use crate::level::Level;
 use crate::runs::Work;
 use synod_term::{Term, shape};
-
-/// The level from which a space has these notes.
-pub const LEVEL: Level = Level::FOURTH;
 
 const HANDLERS: (&str, usize) = ("$handlers", 1);
 const TRACE: (&str, usize) = ("$trace", 1);

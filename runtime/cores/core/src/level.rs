@@ -20,6 +20,8 @@ impl Level {
     pub const FOURTH: Self = Self(4);
     /// Adds private terms; `docs/reference/formats.md` has the list.
     pub const FIFTH: Self = Self(5);
+    /// The lowest level at which this build writes anything but changes of the members: that of the last release.
+    pub const WRITABLE: Self = Self::FOURTH;
     /// The highest level that this build supports.
     pub const SUPPORTED: Self = Self::FIFTH;
 
@@ -32,12 +34,6 @@ impl Level {
     /// folder by that, even before one of its logs has risen.
     pub const fn folder_version(self, first: u32) -> u32 {
         first.saturating_add(self.0.saturating_sub(1))
-    }
-
-    /// The version of an export or a backup that may hold this level. It rises only once, for releases that know nothing of
-    /// levels: later releases refuse a higher level by themselves.
-    pub const fn format_version(self, first: u32) -> u32 {
-        if self.0 > Self::FIRST.0 { first + 1 } else { first }
     }
 }
 

@@ -36,9 +36,9 @@ pub fn normalize(ops: &mut [Op]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::{Command, Origin, Transaction};
+
     use crate::kb::{End, Fact, Pattern, Position};
-    use crate::level::Level;
+
     use crate::samples::spelled;
     use crate::transaction::View;
     use proptest::collection::vec;
@@ -78,18 +78,5 @@ mod tests {
             }
         }
 
-        #[test]
-        fn a_spelling_needs_the_second_level(event in spelled()) {
-            let level = |ops: &[Op]| {
-                let origin = Origin::Session { id: 1, seq: 1, acked: 0 };
-                let transaction = Transaction::new(origin, 0, vec![], ops.to_vec());
-                Command::level_of(&Command::Transact(transaction).encode())
-            };
-            let written = [Op::Emit { event: event.encode().unwrap().into() }];
-            let mut normal = written.clone();
-            normalize(&mut normal);
-            prop_assert_eq!(level(&normal), Level::FIRST);
-            prop_assert_eq!(level(&written) == Level::SECOND, written != normal);
-        }
     }
 }

@@ -70,6 +70,7 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
             space: None,
             limit: None,
             min_index: 0,
+            seen_index: 0,
             as_of: None,
             read_only: false,
             terms: false,

@@ -11,7 +11,6 @@ use synod_api::hex::{fixed, hex};
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::{PeerId, Stream};
 use synod_core::group::observer::{Roll, observers_key, proof};
-use synod_core::level::Level;
 use synod_core::registry::{Entry, Registry};
 use synod_space::Space;
 
@@ -107,9 +106,6 @@ pub(super) async fn change(
         let changes = changes_of(&space.roll())?;
         if changes.is_empty() {
             return Ok(());
-        }
-        if !space.levels().has_level(Level::THIRD).await {
-            space.levels().check_level(Level::THIRD).map_err(|why| why.body())?;
         }
         if space.register(Registry::Settings, changes).await? {
             return Ok(());

@@ -1,7 +1,8 @@
 //! The feature level of a space: which commands its log may hold.
 //!
 //! A member that runs an older Synod cannot apply newer commands, so the level rises only when all members support it.
-//! [`Levels`] reads it from the applied membership. A caller asks before it proposes a command that needs a level.
+//! [`Levels`] reads it from the applied membership. Below [`Level::WRITABLE`] only the members can change.
+//! A caller asks before it proposes a command that needs a higher level.
 
 use super::INDEX_TIMEOUT;
 use super::availability::Unavailable;
@@ -28,14 +29,9 @@ impl Levels {
         if self.shared.is_alone { Level::SUPPORTED } else { self.shared.membership().level() }
     }
 
-    /// Whether an agent on SWI-Prolog has run in it, so that its clients read and write that syntax.
+    /// Whether an agent on SWI-Prolog has run in it, so that what comes from outside is stored as it is spelled.
     pub fn wants_spellings(&self) -> bool {
         self.shared.spellings.get()
-    }
-
-    /// Whether what comes from outside is stored as it is spelled, and not in normal form.
-    pub fn keeps_spellings(&self) -> bool {
-        self.wants_spellings() && self.level() >= Level::SECOND
     }
 
     /// Waits a moment for the level of this build, which a new space gets at once.

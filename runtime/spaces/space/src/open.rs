@@ -392,7 +392,6 @@ impl OpenSpace {
             reservations: Arc::new(Reservations::new(
                 node_session.label().to_owned(),
                 shared.clone(),
-                levels.clone(),
                 proposer.clone(),
                 observer.clone(),
             )),

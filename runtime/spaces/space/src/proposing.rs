@@ -14,6 +14,7 @@ use super::subjects::SpaceSubjects;
 use super::voters::Voters;
 use super::{Ended, NotProposed, Reply, Unavailable};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::mpsc::SendError;
 use std::time::Instant;
@@ -45,6 +46,7 @@ pub struct Proposer {
     levels: Levels,
     voters: Voters,
     latency: Latency,
+    has_raised: Mutex<bool>,
 }
 
 impl Proposer {
@@ -56,7 +58,16 @@ impl Proposer {
     ) -> Self {
         let levels = Levels::new(Arc::clone(&shared), Arc::clone(&feed));
         let voters = Voters::new(Arc::clone(&shared), order.mailbox.clone());
-        Self { shared, feed, subjects, order, levels, voters, latency: Latency::default() }
+        Self {
+            shared,
+            feed,
+            subjects,
+            order,
+            levels,
+            voters,
+            latency: Latency::default(),
+            has_raised: false.into(),
+        }
     }
 
     /// How long commits have taken.
@@ -76,10 +87,7 @@ impl Proposer {
     /// As [`Self::propose`], for callers that have decided whether writes are allowed.
     fn propose_on_any_disk(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
         self.check_proposer(&command)?;
-        let mut command = self.sealed(command)?;
-        if self.levels.level() >= Level::FOURTH {
-            command = Command::compressed_if_of_workflows(command);
-        }
+        let command = Command::compressed_if_of_workflows(self.sealed(command)?);
         self.provide_level(&command)?;
         self.enqueue(command, reply)
     }
@@ -130,6 +138,10 @@ impl Proposer {
     /// As [`Self::commit_encoded`], with the command's own index. That of its outcome is an earlier one if another
     /// command has used its number.
     pub async fn commit_with_index(&self, command: Bytes) -> Option<(Option<u64>, Ended)> {
+        if !Command::may_change_members(&command) {
+            // A new space gets its level in a moment.
+            self.levels.has_level(Level::WRITABLE).await;
+        }
         let (begun, (sender, ended)) = (Instant::now(), oneshot::channel());
         match self.propose(command, Reply::Once(sender)) {
             Ok(()) => {
@@ -159,33 +171,33 @@ impl Proposer {
         if self.shared.membership().level() == Level::SUPPORTED {
             return Ok(());
         }
-        let level = Command::level_of(command);
-        self.levels.check_level(level).map_err(|why| match why {
-            Unavailable::Level(why)
-                if Command::decode(command).is_ok_and(|it| it.has_spelling()) =>
-            {
-                Unavailable::Level(format!(
-                    "a term has a spelling of SWI-Prolog, such as [a,b] or \"\": {why}"
-                ))
-            }
-            why => why,
-        })?;
-        let is_fifth = self.shared.is_alone && Command::is_meant_for_fifth_level(command);
-        self.raise_if_alone(if is_fifth { Level::FIFTH } else { level })
+        if self.shared.is_alone {
+            return self.raise();
+        }
+        // The level rises only when all members support it, so those that do not must be removable.
+        let least = match Command::decode(command) {
+            Ok(it @ Command::Checkpoint(_)) => it.level(),
+            Ok(it) if Command::may_change_members(command) => it.level(),
+            decoded => decoded.map_or(Level::WRITABLE, |it| it.level().max(Level::WRITABLE)),
+        };
+        Ok(self.levels.check_level(least)?)
     }
 
-    /// Raises a space without members before a command that needs a level. Most commands show that themselves.
-    pub fn raise_if_alone(&self, level: Level) -> Result<(), NotProposed> {
-        let membership = self.shared.membership();
-        if level <= membership.level() || !self.shared.is_alone {
-            return Ok(());
+    /// Raises a space without members. That waits for its first command, since only an empty space can import a log.
+    fn raise(&self) -> Result<(), NotProposed> {
+        // No command may overtake this one.
+        let mut has_raised = self.has_raised.lock();
+        if !*has_raised {
+            let (level, last_id) = (Level::SUPPORTED, self.shared.membership().last_id());
+            let promised = require_level(self.shared.disk().root(), level);
+            promised.map_err(|e| Unavailable::DiskFull(e.to_string()))?;
+            self.enqueue(
+                Command::Raise { level, last_id }.encode(),
+                Reply::Once(oneshot::channel().0),
+            )?;
+            *has_raised = true;
         }
-        // A space without members waits for nobody, so it can stay empty, and open to older builds, until now.
-        let level = Level::SUPPORTED;
-        let promised = require_level(self.shared.disk().root(), level);
-        promised.map_err(|e| Unavailable::DiskFull(e.to_string()))?;
-        let raise = Command::Raise { level, last_id: membership.last_id() };
-        self.enqueue(raise.encode(), Reply::Once(oneshot::channel().0))
+        Ok(())
     }
 
     /// Looks at the disk, and returns why writes are refused if that is for lack of room.

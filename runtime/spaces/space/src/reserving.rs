@@ -5,7 +5,6 @@
 //!
 //! [`Reservations`] reads the queue that this node has applied. A caller keeps its [`Reserved`] until it has committed.
 
-use super::levels::Levels;
 use super::observing::{ObserverShared, leaderless_for};
 use super::proposing::Proposer;
 use super::shared::Shared;
@@ -16,7 +15,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_core::apply::{Outcome, Queued};
 use synod_core::command::{Command, Draft, Op, Reservation, Wanted};
-use synod_core::level::Level;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -69,7 +67,6 @@ pub struct Reservations {
     /// This node's name in its reservations.
     node: String,
     shared: Arc<Shared>,
-    levels: Levels,
     proposer: Arc<Proposer>,
     observer: Option<Arc<ObserverShared>>,
 }
@@ -78,21 +75,17 @@ impl Reservations {
     pub(super) fn new(
         node: String,
         shared: Arc<Shared>,
-        levels: Levels,
         proposer: Arc<Proposer>,
         observer: Option<Arc<ObserverShared>>,
     ) -> Self {
-        Self { node, shared, levels, proposer, observer }
+        Self { node, shared, proposer, observer }
     }
 
-    /// Returns a reservation that has no place yet. `None` if the space's level has no reservations.
-    pub fn reservation(self: &Arc<Self>) -> Option<Reserved> {
-        if self.levels.level() < Level::SECOND {
-            return None;
-        }
+    /// Returns a reservation that has no place yet.
+    pub fn reservation(self: &Arc<Self>) -> Reserved {
         let (id, (orders, received)) = (RandomState::new().hash_one(()), mpsc::unbounded_channel());
         tokio::spawn(Arc::clone(self).keep_reserved(id, received));
-        Some(Reserved { reservations: Arc::clone(self), id, orders })
+        Reserved { reservations: Arc::clone(self), id, orders }
     }
 
     /// Whether any keys are reserved.

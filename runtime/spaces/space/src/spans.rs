@@ -17,9 +17,8 @@ pub fn current() -> Option<SpanId> {
 }
 
 /// Returns the note that gives the operations before it to a span.
-pub fn note(space: &Space, span: Option<SpanId>) -> Option<Op> {
-    let span = span.filter(|_| space.level() >= causes::LEVEL)?;
-    Some(Op::Note { note: causes::trace_note(&span.to_string()).encode().ok()?.into() })
+pub fn note(span: Option<SpanId>) -> Option<Op> {
+    Some(Op::Note { note: causes::trace_note(&span?.to_string()).encode().ok()?.into() })
 }
 
 /// Returns the span that has made an operation. If the feed does not say, a trace begins there, which has the same id on

@@ -59,7 +59,7 @@ async fn what_was_acknowledged_is_there_after_a_restart_and_happens_once() {
     let space = open(folder.path());
     let id = session(&space).await;
     let first = transact(&space, id, 1, vec![fact(1), event(2)]).await;
-    assert_eq!(first, Ended::Applied(Outcome::Committed(2)));
+    assert_eq!(first, Ended::Applied(Outcome::Committed(id + 1)));
     let digest = space.read_state(State::digest).await.unwrap();
     space.close();
 
@@ -86,7 +86,7 @@ async fn nothing_is_acknowledged_while_the_log_is_not_in_its_place() {
         }
         let put_back = async {
             while space.check_writes().is_ok() {
-                assert_eq!(space.feed().applied(), seq, "it was written");
+                assert_eq!(space.feed().applied(), id + seq - 1, "it was written");
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
             assert!(space.proposer().why_disk_is_low().unwrap().contains("removed or replaced"));
@@ -94,7 +94,7 @@ async fn nothing_is_acknowledged_while_the_log_is_not_in_its_place() {
         };
         let command = transaction(id, seq, vec![event(1)]);
         tokio::join!(space.commit(&command), put_back);
-        space.feed().follow().wait_for(|applied| *applied > seq).await.unwrap();
+        space.feed().follow().wait_for(|applied| *applied >= id + seq).await.unwrap();
     }
     space.close();
 }
@@ -110,7 +110,7 @@ async fn what_is_proposed_together_is_written_together() {
         space.propose(command, Reply::Stream(sender.clone(), seq)).unwrap();
     }
     for seq in 1..=1000 {
-        let outcome = Ended::Applied(Outcome::Committed(seq + 1));
+        let outcome = Ended::Applied(Outcome::Committed(id + seq));
         assert_eq!(ended.recv().await, Some((seq, Some(outcome))));
     }
     space.close();
@@ -139,8 +139,8 @@ async fn a_space_comes_back_from_its_snapshot_and_the_past_can_be_told() {
     let mut history = space.history(30).await.unwrap();
     let indexes: Vec<u64> =
         std::iter::from_fn(|| history.next_change().unwrap()).map(|c| c.index).collect();
-    assert_eq!(indexes, (31..=61).collect::<Vec<_>>());
+    assert_eq!(indexes, (31..=62).collect::<Vec<_>>());
     assert!(space.write_state_at(31).await.unwrap().exists());
-    assert!(matches!(space.write_state_at(100).await, Err(PastError::Ahead { last: 61, .. })));
+    assert!(matches!(space.write_state_at(100).await, Err(PastError::Ahead { last: 62, .. })));
     space.close();
 }

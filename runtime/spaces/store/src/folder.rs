@@ -62,7 +62,7 @@ use synod_api::hex::hex;
 use synod_core::datagrams::SESSION_PREFIX;
 use synod_core::plain_text::decode;
 use version::check_version;
-pub use version::{FIRST_VERSION, VERSION, check_format_of, level_bound, require_level};
+pub use version::{FIRST_VERSION, VERSION, check_format_of, require_level};
 
 /// The name of the space that every node has.
 pub const LOCAL: &str = "local";

@@ -39,9 +39,9 @@ const BEGUN: &str = "begun";
 /// The limit for pending proposals of other members, so small that it is sometimes exceeded.
 const MAX_FORWARDED_BYTES: usize = 2_000;
 
-/// The first processes are of an older build, so that the level rises amid faults.
+/// The first processes are of the last release, so that the level rises amid faults.
 pub(crate) fn supported(boot: u64) -> Level {
-    if boot > 2 { Level::SUPPORTED } else { Level::FIRST }
+    if boot > 2 { Level::SUPPORTED } else { Level::WRITABLE }
 }
 
 /// Starts a node. This must never fail after a mere crash. The checker does not see the states of a node whose state

@@ -26,7 +26,7 @@ pub(super) fn use_memo(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
 /// Returns what tells a piece of mail from all others of its workflow. It follows from the cause, so a restored space and a
 /// rebuild give the same piece the same stamp.
 fn stamp(host: &mut Host, key: &Term) -> Result<Term, Ball> {
-    if !has_current_workflows(&host.facts, &host.run, &host.batch) {
+    if !has_current_workflows(&host.batch) {
         return Ok(Term::atom("none"));
     }
     if host.run.recorded.is_some() {

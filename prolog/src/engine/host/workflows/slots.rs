@@ -1,7 +1,7 @@
 //! The requests by which the interpreter reads and writes the slots of workflows ([`super::layout`]).
 
+use super::has_current_workflows;
 use super::layout::{slot_of_parts, value_of};
-use super::{has_current_workflows, has_fourth_level};
 use crate::activity::cause_of;
 use crate::engine::facts::Page;
 use crate::engine::host::{Host, Reply, cause, writes};
@@ -87,11 +87,7 @@ pub(super) fn use_slot(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
         }
         R::Purge(key, slot, pattern) => {
             let all = host.workflows.slots.pattern(key, slot, Some(pattern.clone()));
-            let max = if has_current_workflows(&host.facts, &host.run, &host.batch) {
-                MAX_PURGED
-            } else {
-                usize::MAX
-            };
+            let max = if has_current_workflows(&host.batch) { MAX_PURGED } else { usize::MAX };
             writes::write_facts(host, |facts| facts.retract_some(all, max))?;
             return Ok(host
                 .workflows
@@ -103,7 +99,6 @@ pub(super) fn use_slot(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
         R::Add(end, key, slot, value) => {
             let end = if chars(end) == "a" { End::First } else { End::Last };
             if slot.predicate() == Some(("branch", 1))
-                && has_fourth_level(&host.facts, &host.run)
                 && let Some(parts) = branch::pack(value).map_err(errors::unencodable)?
             {
                 replace_parts(host, key, slot, parts)?;
@@ -118,9 +113,7 @@ pub(super) fn use_slot(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
         R::KeepCause(key) => {
             let cause = cause_of(&cause::position(host)?);
             add_to_slot(host, End::Last, key, &Term::atom("cause"), cause)?;
-            return Ok(Reply::Term(Term::Integer(
-                has_current_workflows(&host.facts, &host.run, &host.batch).into(),
-            )));
+            return Ok(Reply::Term(Term::Integer(has_current_workflows(&host.batch).into())));
         }
         R::Record(key, place, what, outcome) => {
             let (slot, time) = (Term::atom("timeline"), Term::integer(cause::position(host)?.time));

@@ -48,17 +48,13 @@ pub(super) fn carry_out_step(host: &mut Host, request: R<'_>) -> Result<Reply, B
         R::EndTrigger => slots::remove_unused_parts(host)?,
         R::Spend => {
             let has_room = steps.spend(host.facts.savepoint().bytes());
-            return Ok(
-                (has_room || !has_current_workflows(&host.facts, &host.run, &host.batch)).into()
-            );
+            return Ok((has_room || !has_current_workflows(&host.batch)).into());
         }
         R::Step(key, trace) => {
             steps.begin_step(take(key), number(trace)?);
             host.run.memo = Default::default();
             // The budget bounds the steps of a trigger, so each can have the whole time limit.
-            if has_current_workflows(&host.facts, &host.run, &host.batch)
-                && host.run.recorded.is_none()
-            {
+            if has_current_workflows(&host.batch) && host.run.recorded.is_none() {
                 host.watchdog.start_timer();
             }
             let level = host.run.nesting();
@@ -88,7 +84,7 @@ pub(super) fn carry_out_step(host: &mut Host, request: R<'_>) -> Result<Reply, B
 
 /// Returns the note for a deadline of `after/1`. It counts from the commit, which may be long after the trigger.
 pub(in crate::engine::host) fn deadline_note(host: &mut Host, entry: Entry) -> Result<Term, Ball> {
-    if !has_current_workflows(&host.facts, &host.run, &host.batch) {
+    if !has_current_workflows(&host.batch) {
         return Ok(entry.note());
     }
     let delay = entry.due.saturating_sub(cause::position(host)?.time);

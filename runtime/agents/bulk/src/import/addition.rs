@@ -365,7 +365,7 @@ impl Import<'_> {
             .filter(|row| !row.is_present)
             .map(|row| Op::Assert { end: End::Last, fact: row.fact.clone() })
             .collect();
-        if !self.space.levels().keeps_spellings() && rows.iter().any(|row| is_spelled(&row.fact)) {
+        if !self.space.levels().wants_spellings() && rows.iter().any(|row| is_spelled(&row.fact)) {
             spellings::normalize(&mut ops);
             self.has_lost_spellings = true;
         }

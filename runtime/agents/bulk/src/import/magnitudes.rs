@@ -9,9 +9,8 @@ use crate::staging::Row;
 use synod_api::{ErrorBody, stopping};
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, Kb};
-use synod_core::level::Level;
 use synod_core::subject::Subjects;
-use synod_space::{Space, proposal_error};
+use synod_space::Space;
 use synod_store::past::{IMPORTS, is_bookkeeping};
 use synod_term::cbor::{Head, Reader};
 use synod_term::{Term, shape};
@@ -88,7 +87,6 @@ pub fn has_old_imports(kb: &Kb) -> bool {
 
 /// Notes the integers of all facts, since it is not known which of them such imports have added.
 pub async fn note_old_imports(space: &Space) -> Result<(), ErrorBody> {
-    space.proposer().raise_if_alone(Level::FIFTH).map_err(|why| proposal_error(&why))?;
     let kb = space.read_state(|state| state.kb().clone()).await.ok_or_else(stopping)?;
     let subjects = space.subjects().get();
     let found = spawn_blocking(move || in_all_facts(&kb, &subjects)).await;

@@ -24,7 +24,6 @@ use synod_api::{Code, ErrorBody, ImportMode, ImportQuery, ImportedFacts, error};
 use synod_core::command::{Exchange, MAX_DECLARATIONS, Op};
 use synod_core::invariant;
 use synod_core::kb::{End, Indicator, key};
-use synod_core::level::Level;
 use synod_core::migration::marks;
 use synod_core::subject::FORGOTTEN;
 use synod_programs::schema;
@@ -119,7 +118,7 @@ async fn key_of(
     let arguments = arguments.ok_or_else(wrong)?;
     let look = space.read_state(move |state| schema::columns_of(state.kb(), &of));
     let record_type = look.await.ok_or_else(stopping)?;
-    Ok(Some(Key { arguments, record_type, keeps_spellings: space.levels().keeps_spellings() }))
+    Ok(Some(Key { arguments, record_type, keeps_spellings: space.levels().wants_spellings() }))
 }
 
 type ByPredicate = BTreeMap<Indicator, Vec<Row>>;
@@ -127,7 +126,7 @@ type ByPredicate = BTreeMap<Indicator, Vec<Row>>;
 /// Returns all rows as the space would store them, and whether one has lost its spelling by that.
 async fn receive(space: &Space, rows: &mut Rows) -> Result<(ByPredicate, bool), ErrorBody> {
     let (mut all, mut bytes, mut has_lost) = (ByPredicate::new(), 0, false);
-    let keeps_spellings = space.levels().keeps_spellings();
+    let keeps_spellings = space.levels().wants_spellings();
     while let next @ [_, ..] = rows.peek(MAX_BYTES).await? {
         for mut row in next.iter().cloned() {
             if !keeps_spellings && spelling::is_spelled(&row.fact) {
@@ -192,11 +191,6 @@ impl Revision<'_> {
             (checked?, difference.retracted.is_empty() && difference.asserted.is_empty());
         if self.is_check || is_same || self.transact(&watch, guard, &difference).await? {
             return Ok(difference);
-        }
-        // The watches and rebuilds of an older member would miss the exchange.
-        if !space.levels().has_level(Level::THIRD).await {
-            let why = "replacements and updates of this size need feature level 3: upgrade all members of the space, see `synod space members`";
-            return Err(error(Code::Refused, why));
         }
         let _sweep = Sweep(space.clone());
         let with_stage = scratch::take(space, watched).await?;

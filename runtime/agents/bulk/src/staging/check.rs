@@ -11,7 +11,7 @@ use synod_core::invariant::{Definition, owner, predicate, stored};
 use synod_core::kb::{End, Indicator, Kb, catch_damage, key};
 use synod_prolog::invariant::{Checker, legacy_invariant, relation};
 use synod_space::Space;
-use synod_space::newest::second_level;
+use synod_space::newest::catch_up;
 
 /// The most violations of an invariant that are listed.
 const MAX_LISTED: usize = 20;
@@ -76,7 +76,7 @@ pub(crate) async fn all_facts(
     let read = invariants.iter().flat_map(|it| it.predicates.clone()).chain([predicate()]);
     let read: BTreeMap<_, _> = read.map(|of| (place(&of), of)).collect();
     let reads: BTreeSet<u64> = read.keys().map(|of| key::whole(of).0).collect();
-    second_level(space, "invariants").await?;
+    catch_up(space).await?;
     if space.subjects().check_readable(read.keys()).is_err() {
         return Err(error(Code::Busy, synod_core::subject::SealError::NoKeys.to_string()));
     }

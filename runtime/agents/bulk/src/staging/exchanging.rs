@@ -9,7 +9,6 @@ use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{Command, Exchange, Op};
 use synod_core::invariant;
 use synod_core::kb::key;
-use synod_core::level::Level;
 use synod_space::{Ended, NotProposed, Space, proposal_error, unknown_outcome};
 
 /// What an exchange is to do.
@@ -84,6 +83,5 @@ async fn checked(space: &Space, watch: &Watch, plan: Plan) -> Result<Exchange, U
     }
     draft.reads.sort_unstable();
     draft.reads.dedup();
-    // At the first level the command has no room for what it has read.
-    Ok(Exchange { checked: (space.level() >= Level::SECOND).then_some(draft), ..unchecked })
+    Ok(Exchange { checked: Some(draft), ..unchecked })
 }

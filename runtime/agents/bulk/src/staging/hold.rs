@@ -39,7 +39,7 @@ impl Hold {
                 self.wanted.reads.insert(key);
             }
         }
-        self.reserved = self.reserved.take().or_else(|| self.space.reservations().reservation());
+        self.reserved.get_or_insert_with(|| self.space.reservations().reservation());
         let Some(reserved) = &self.reserved else { return Ok(()) };
         if reserved.wait_for_turn(&self.wanted).await {
             return Ok(());

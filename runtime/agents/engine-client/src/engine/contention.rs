@@ -134,7 +134,7 @@ impl Contention {
         let Attempts { reserved, wanted, runs, duration, has_called } = &mut self.attempts;
         if reserved.is_none() || *runs >= MAX_RESERVED_RUNS {
             (*reserved, *wanted, *runs) =
-                (self.space.reservations().reservation(), Wanted::default(), 0);
+                (Some(self.space.reservations().reservation()), Wanted::default(), 0);
         }
         let Some(reserved) = reserved else { return false };
         wanted.reads.extend(&draft.reads);

@@ -46,7 +46,7 @@ impl OutsideLocks {
             return OutsideLock { hash, reserved: None, _here: None };
         }
         let here = self.mutex(hash).lock_owned().await;
-        let reserved = if space.is_alone() { None } else { space.reservations().reservation() };
+        let reserved = (!space.is_alone()).then(|| space.reservations().reservation());
         if let Some(reserved) = &reserved {
             let wanted = Wanted { lock: Some(hash), ..Wanted::default() };
             while !reserved.wait_for_turn(&wanted).await {

@@ -10,11 +10,11 @@ use synod_term::Term;
 /// Returns the result of an attempt, or the next attempt.
 pub fn ops_after(activity: &Activity, outcome: Result<Term, Failed>, space: &Space) -> Vec<Op> {
     let outcome = match outcome {
-        outcome if space.levels().keeps_spellings() => outcome,
+        outcome if space.levels().wants_spellings() => outcome,
         Ok(value) => Ok(value.normalized()),
         Err(failed) => Err(Failed { why: failed.why.normalized(), ..failed }),
     };
-    activity.end(outcome, space.time(), space.level())
+    activity.end(outcome, space.time())
 }
 
 /// Replaces the answer among the writes of an activity's goal by its result. That comes first, so the goal may start or cancel

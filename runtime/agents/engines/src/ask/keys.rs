@@ -40,7 +40,6 @@ pub(super) async fn to_seal(
     if !space.levels().has_level(Level::FIFTH).await {
         space.levels().check_level(Level::FIFTH).map_err(|why| refused(why.to_string()))?;
     }
-    space.proposer().raise_if_alone(Level::FIFTH).map_err(|why| refused(why.to_string()))?;
     if !Box::pin(provide(&context.peers, space)).await {
         return Err(refused(SealError::NoKeys.to_string()));
     }

@@ -11,7 +11,7 @@ use synod_engine_client::engine::Engine;
 use synod_engine_client::engine::outside_lock::OutsideLock;
 use synod_programs::errors::{no_outside, not_newest, resource_error_term, system_error};
 use synod_programs::outside_answers::{FUNCTOR, answer_in_ties, find_in, tied_to};
-use synod_space::{Committed, NotProposed, Space, Unavailable, commit_or_find};
+use synod_space::{Committed, Space, commit_or_find};
 use synod_term::Term;
 use tokio::time::{Instant, sleep};
 
@@ -144,11 +144,6 @@ pub(crate) async fn add_facts(
         match commit_or_find(space, &[], draft, on_commit).await.unwrap_or_else(Committed::At) {
             Committed::At(_) => return Ok(Term::atom("true")),
             Committed::Refused(why) => return Err(resource_error_term(&why.message)),
-            Committed::NotProposed(NotProposed::Unavailable(Unavailable::Level(why)))
-                if space.levels().level_remark().is_some() =>
-            {
-                return Err(resource_error_term(&why));
-            }
             Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {}
         }
         if since.elapsed() > KEEP_TIMEOUT || context.is_stopping() {

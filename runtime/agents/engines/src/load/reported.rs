@@ -13,7 +13,7 @@ use synod_engine_client::goal::frames::problems;
 use synod_programs::annotations::native;
 use synod_programs::choice::{engine_in, overruled};
 use synod_programs::columns::Columns;
-use synod_programs::dialects::{has_dialects, key_rule_of};
+use synod_programs::dialects::key_rule_of;
 use synod_programs::needs::Needs;
 use synod_programs::notes::rules_in;
 use synod_programs::{LoadError, Loaded, texts_of, warning};
@@ -80,16 +80,15 @@ pub(super) async fn loaded(
     // A rebuild has to stop at one place, and a toplevel is for goals.
     let layout = match options.rebuild.is_some() || options.toplevel {
         true => Layout::default(),
-        false => match key_rule_of(space, &definition.name, program, key_rule).await {
-            Ok(rule) => Layout { count: partitions, rule, ..Layout::default() },
-            Err(why) => return Err(LoadError::Invariants(why.into())),
-        },
+        false => {
+            let rule = key_rule_of(space, &definition.name, program, key_rule).await;
+            Layout { count: partitions, rule, ..Layout::default() }
+        }
     };
     let filter_heads = handlers.extract_if(.., |it| Filter::is_own_head(it)).collect();
     if !definition.has_shapes() {
         (handlers, schedules) = Default::default();
     }
-    let lacks_dialects = !invariants.is_empty() && !has_dialects(space).await;
     let columns = Columns::of(definition, &invariants, is_deployed);
     let mut migrations: Vec<_> = migrations.iter().filter_map(|it| Migration::of(it)).collect();
     if options.rebuild.is_some() {
@@ -102,7 +101,6 @@ pub(super) async fn loaded(
         layout,
         declared,
         invariants: invariants.into(),
-        lacks_dialects,
         rules: rules_in(|| texts_of(&files), &migrations),
         migrations,
         columns,

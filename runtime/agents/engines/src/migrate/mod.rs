@@ -30,7 +30,7 @@ use synod_core::subject::FORGOTTEN;
 use synod_programs::dialects::invariants_of;
 use synod_programs::{Loaded, shapes};
 use synod_space::Space;
-use synod_space::newest::second_level;
+use synod_space::newest::catch_up;
 use synod_term::Term;
 
 /// How often a migration begins, if its facts are written meanwhile or the space has no leader.
@@ -50,7 +50,7 @@ pub fn prepare<'a>(
         if shapes::due(space, loaded).await?.is_empty() {
             return Ok(false);
         }
-        second_level(space, "migrations").await?;
+        catch_up(space).await?;
         let watched = [Indicator::new(FORGOTTEN, 1)].into();
         let mut run = Run { context, handle, claim, loaded, hold: scratch::hold(space), watched };
         handle.side_engines.is_migrating.store(true, Ordering::Relaxed);
@@ -228,7 +228,7 @@ impl Run<'_> {
         let predicates = changed.iter().map(|of| Stage::scratch().pair(of)).collect();
         let plan = Plan {
             unchecked: Exchange { agent: agent.clone(), with: agent, predicates, checked: None },
-            invariants: invariants_of(space, &self.claim.agent, &self.loaded.invariants).await?,
+            invariants: invariants_of(&self.claim.agent, &self.loaded.invariants),
             ops: due.iter().map(|it| Op::Assert { end: End::Last, fact: it.mark("") }).collect(),
         };
         let exchanged = staging::exchange(space, &mut self.hold, watch, || ready(Ok(plan.clone())));

@@ -16,7 +16,6 @@ use synod_context::AgentHandle;
 use synod_context::agent::exports::is_open_to;
 use synod_context::agent::meter::{Outcome, Via};
 use synod_context::subscriptions::goal::Asked;
-use synod_core::receipt::Kind;
 use synod_engine_client::goal::{Goal, GoalContext, SideEvent, context_of, scope_of};
 use synod_prolog::frame::{GoalKind, GoalText};
 use synod_space::{Reading, Space};
@@ -242,12 +241,6 @@ impl Calls {
 fn check(agent: &AgentHandle, rpc: &Rpc) -> Checked {
     let exports = agent.status.routes();
     let (signature, route) = route_for(&exports, rpc)?;
-    if rpc.is_webhook() && agent.space.level() < Kind::Delivery.level() {
-        return Err(error(
-            Code::Busy,
-            "webhooks need feature level 3: upgrade all members of the space",
-        ));
-    }
     let goal = match rpc.is_webhook() {
         true => signature.goal(&rpc.body),
         false => signature.goal_unless_misspelt(&rpc.body),

@@ -57,7 +57,7 @@ pub(super) async fn commit(
     }
     // The engine notes the spans of transactions, which share their commits.
     let alone = goals.first().filter(|it| !matches!(it.kind, GoalKind::Transact));
-    draft.ops.extend(synod_space::spans::note(space, alone.and_then(|it| it.span)));
+    draft.ops.extend(synod_space::spans::note(alone.and_then(|it| it.span)));
     seal_goals(context, space, &mut draft.ops, making.destroyed).await;
     let on_commit = OnCommit { answers, ends: making.reservation };
     match commit_or_find(space, &senders.numbers, draft.clone(), on_commit).await {

@@ -4,7 +4,6 @@ use bytes::Bytes;
 use data_encoding::BASE64_NOPAD;
 use synod_api::Once;
 use synod_core::command::{KeptAnswer, MAX_ANSWER_BYTES};
-use synod_core::level::Level;
 use synod_core::receipt::{Kind, Receipt};
 use synod_core::transaction::Draft;
 use synod_engine_client::goal::Goal;
@@ -77,7 +76,7 @@ fn stored(
     let subjects = space.subjects();
     let key = (has_secrets || subjects.is_used())
         .then(|| subjects.answer_key().filter(|_| subjects.has_keys()));
-    if space.level() < Level::SECOND || subjects.destroyed() != destroyed {
+    if subjects.destroyed() != destroyed {
         return Vec::new();
     }
     let stored = |Answer { text, bindings, residuals, .. }| {

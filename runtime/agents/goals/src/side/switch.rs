@@ -6,7 +6,6 @@ use synod_api::{Code, ErrorBody, error};
 use synod_context::agent::status::State;
 use synod_context::{AgentHandle, Context, START_TIMEOUT};
 use synod_core::command::Op;
-use synod_core::level::Level;
 use synod_core::registry::{self, Registry};
 use tokio::time::{Instant, sleep};
 
@@ -18,9 +17,7 @@ const INTERVAL: Duration = Duration::from_millis(10);
 pub(super) fn fence(context: &Context, agent: &AgentHandle, program: &[u8; 32]) -> Option<Op> {
     let may_switch =
         agent.side_engines.is_deployed.load(Relaxed) || context.deployed.accepts(&agent.space);
-    (may_switch
-        && !agent.side_engines.is_instance.load(Relaxed)
-        && agent.space.level() >= Level::SECOND)
+    (may_switch && !agent.side_engines.is_instance.load(Relaxed))
         .then(|| registry::fence(&agent.definition.name, program))
 }
 

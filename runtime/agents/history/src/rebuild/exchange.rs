@@ -272,14 +272,11 @@ async fn plan(space: &Space, begun: &Begun) -> Result<Plan, Unexchanged> {
     let look = space.read_state(move |state| deployed::note(state, &name, swap.as_ref()));
     let mut ops = Vec::from_iter(look.await.ok_or_else(stopping)??);
     ops.extend(agenda::difference(space, &begun.rebuild.0, None).await?.notes()?);
-    if !ops.is_empty() {
-        super::check_level(space, "changes schedules or a deployment")?;
-    }
     if let Some(reached) = begun.reached {
         // The notes would undo what a later goal has scheduled.
         standstill::check_no_goal(space, &agent.0, reached).map_err(Unexchanged::Overtaken)?;
     }
-    let invariants = invariants_of(space, &agent.0, &begun.invariants).await?;
+    let invariants = invariants_of(&agent.0, &begun.invariants);
     let predicates = pairs(space, &agent.0, shared_by(&begun.rebuild.0)).await?;
     Ok(Plan { unchecked: Exchange { agent, with, predicates, checked: None }, invariants, ops })
 }

@@ -4,7 +4,7 @@ use super::agenda::{self, AgendaDifference};
 use super::deployed::VersionSwap;
 use super::exchange::Exchanges;
 use super::exchange::Unfinished;
-use super::{check_level, rebuild_of, standstill, warnings};
+use super::{rebuild_of, standstill, warnings};
 use synod_agent_core::Release;
 use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
@@ -97,9 +97,6 @@ pub(super) async fn compare_work(
     }
     if is_strict {
         warnings::check_nothing_skipped(name, rebuild)?;
-    }
-    if !work.notes()?.is_empty() {
-        check_level(space, "changes schedules")?;
     }
     Ok(work)
 }

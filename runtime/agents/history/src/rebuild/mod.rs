@@ -45,7 +45,6 @@ use synod_api::{
 use synod_bulk::staging::{Stage, Watch};
 use synod_context::{AgentHandle, Context};
 use synod_core::command::Command;
-use synod_core::level::Level;
 use synod_engine_client::log::AgentLog;
 use synod_engines::load::{beginning, hazards, load_as};
 use synod_engines::reading;
@@ -304,15 +303,6 @@ fn options_for(context: &Context, agent: &AgentHandle, of: RebuildOf) -> AgentOp
         multicast: Vec::new(),
         ..context.options_of(agent).into_owned()
     }
-}
-
-/// Refuses a swap that members of earlier versions would apply in part.
-fn check_level(space: &Space, what: &str) -> Result<(), ErrorBody> {
-    let text = format!(
-        "nothing has changed, because a swap that {what} needs feature level 3: upgrade all \
-         members of the space, see `synod space members`"
-    );
-    if space.level() < Level::THIRD { Err(error(Code::Refused, text)) } else { Ok(()) }
 }
 
 fn being_swapped(name: &str) -> ErrorBody {

@@ -8,7 +8,7 @@ use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, shared_by};
 use super::previous::{PREVIOUS_FILE, PREVIOUS_FILES, has_previous};
 use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
-use super::{being_swapped, check_level, difference, doubts, events, not_rebuilt};
+use super::{being_swapped, difference, doubts, events, not_rebuilt};
 use super::{deployed, latecomers, standstill};
 use super::{nodes, options_for, rebuild_of, rebuildable, stop, unsent, warnings};
 use futures_util::future::BoxFuture;
@@ -261,9 +261,6 @@ async fn stop_and_check<'a>(
     rebuild: &AgentHandle,
     is_strict: bool,
 ) -> Result<(Handover<'a>, Vec<Problem>), ErrorBody> {
-    if stop::is_partitioned(agent).await? || deployed::current(agent).await?.is_some() {
-        check_level(&agent.space, "concerns partitions or a deployment")?;
-    }
     check_needs(&agents.context, agent, rebuild).await?;
     let last = stop::together(agents, agent, rebuild).await?;
     // Writers go on afterwards: the agent cannot end while its timers and activities wait.
@@ -284,7 +281,7 @@ async fn stop_and_check<'a>(
 async fn check_invariants(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
     let (space, name) = (&agent.space, &agent.definition.name);
     let reported = rebuild.status.doubts().invariants.clone();
-    let own = invariants_of(space, name, &reported).await?;
+    let own = invariants_of(name, &reported);
     let predicates = pairs(space, name, shared_by(&rebuild.definition)).await?;
     let (agent, with) = ((name.clone(), 0), (rebuild.definition.name.clone(), 0));
     let exchange = Exchange { agent, with, predicates, checked: None };

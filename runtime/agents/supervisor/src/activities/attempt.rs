@@ -73,7 +73,7 @@ impl Attempts {
             self.report(&activity, failed);
         }
         let mut ops = ops_after(&activity, outcome, space);
-        ops.extend(spans::note(space, id));
+        ops.extend(spans::note(id));
         (ops, call)
     }
 

@@ -5,11 +5,9 @@ use synod_agenda::declared;
 use synod_agent_core::agenda::in_flight::{Head, lost_heads};
 use synod_api::{Code, ErrorBody};
 use synod_context::{AgentHandle, AgentParts};
-use synod_core::level::Level;
 use synod_engines::in_flight;
 use synod_programs::annotations::all_heads;
 use synod_programs::{LoadError, Loaded};
-use synod_space::newest::second_level;
 
 /// The claim of an agent for a program, which may be the one that it had.
 pub(crate) struct ProgramChange {
@@ -34,9 +32,6 @@ impl ProgramChange {
             Code::NoQuorum => LoadError::NoQuorum,
             _ => LoadError::NotClaimed(why.message),
         };
-        if !loaded.schedules.is_empty() && space.level() < Level::SECOND {
-            second_level(space, "declared schedules").await.map_err(not_claimed)?;
-        }
         let before = space
             .read_state(move |state| state.agents().get(&name).map(|it| all_heads(&it.declared)))
             .await;
@@ -44,10 +39,6 @@ impl ProgramChange {
         let lost = lost_heads(&before.flatten().unwrap_or_default(), &heads);
         let has_events = handle.definition.has_shapes()
             && in_flight::has_waiting_event(space, agent, &lost).await.map_err(not_claimed)?;
-        if has_events && space.level() < Level::SECOND {
-            let feature = "programs that drop the clause of a waiting event";
-            second_level(space, feature).await.map_err(not_claimed)?;
-        }
         if !lost.is_empty() {
             let noted = in_flight::note_dropped(space, agent, (&lost, has_events), None);
             noted.await.map_err(not_claimed)?;

@@ -45,8 +45,6 @@ impl Task {
                 Answer::Standing(standing)
             }
             Question::Letters(only) => {
-                // The command of a single letter needs no level, but below the fifth it may replace an older letter.
-                drop(space.proposer().raise_if_alone(synod_core::level::Level::FIFTH));
                 let name = self.name.clone();
                 let look = space.read_state(move |state| letters_of(state, &name, only));
                 Answer::Letters(look.await.unwrap_or_default())
@@ -347,8 +345,7 @@ async fn claim_guarded(
     let space = &handle.space;
     let (agent, node, program) = (it.agent.clone(), it.node.clone(), it.program);
     let after = it.after;
-    let own = invariants_of(space, &agent, reported).await;
-    let own = own.map_err(|why| LoadError::Invariants(why.into()))?;
+    let own = invariants_of(&agent, reported);
     let added = invariants::add(space, &agent, &own).await;
     let added = added.map_err(|why| LoadError::Invariants(why.into()))?;
     let claimed = claim(space, it).await;

@@ -48,20 +48,12 @@ impl View for Task {
         has_event_from(&self.handle.space, from)
     }
 
-    fn has_second_level(&self) -> bool {
-        self.handle.space.level() >= Level::SECOND
-    }
-
-    fn has_third_level(&self) -> bool {
-        self.handle.space.level() >= Level::THIRD
-    }
-
     fn has_fifth_level(&self) -> bool {
         self.handle.space.level() >= Level::FIFTH
     }
 
     fn keeps_spellings(&self) -> bool {
-        self.handle.space.levels().keeps_spellings()
+        self.handle.space.levels().wants_spellings()
     }
 
     fn uses_agenda(&self) -> bool {

@@ -9,7 +9,6 @@ use synod_api::json::text_of;
 use synod_core::agenda::{self, Entry, Errand};
 use synod_core::apply::State;
 use synod_core::command::Op;
-use synod_core::level::Level;
 use synod_core::subject::{KeyId, OWN_KEY, Subjects, private_keys};
 use synod_engine_api::activity::{MAX_REQUESTS, Policy, Progress};
 use synod_term::{Term, shape};
@@ -227,19 +226,16 @@ impl Activity {
         (0..repeats).map(|n| FIRST_CONFLICT_PAUSE * (1 << n))
     }
 
-    /// Returns what is committed after an attempt, in a space with this level: the result, or the next attempt.
-    pub fn end(&self, outcome: Result<Term, Failed>, now: u64, level: Level) -> Vec<Op> {
+    /// Returns what is committed after an attempt: the result, or the next attempt.
+    pub fn end(&self, outcome: Result<Term, Failed>, now: u64) -> Vec<Op> {
         let (has_succeeded, value) = match outcome {
             Ok(value) => (true, value),
-            Err(failed) => match self.retry(&failed, now, level) {
+            Err(failed) => match self.retry(&failed, now) {
                 Some(retry) => return retry,
                 None => (false, failed.why),
             },
         };
-        let first = match level >= Level::THIRD {
-            true => agenda::ended(self.number, has_succeeded),
-            false => agenda::taken(self.number),
-        };
+        let first = agenda::ended(self.number, has_succeeded);
         let value = match self.private.as_ref().zip(self.keys.as_ref()) {
             Some(((_, ids), keys)) => {
                 value.encode().ok().and_then(|it| keys.keys.seal_private(&it, ids))
@@ -279,7 +275,7 @@ impl Activity {
         Some(Op::Note { note: self.sealed(&result)? })
     }
 
-    fn retry(&self, failure: &Failed, now: u64, level: Level) -> Option<Vec<Op>> {
+    fn retry(&self, failure: &Failed, now: u64) -> Option<Vec<Op>> {
         let (Progress { cause, failed, .. }, (first, max)) = (&self.progress, self.policy.backoff);
         let asked = failure.retry_after.filter(|_| *failed < self.policy.retries)?;
         let pause = first.saturating_mul(1 << failed.min(&63)).min(max);
@@ -295,7 +291,7 @@ impl Activity {
         let next = self.sealed(&next.note())?;
         // The key and the work differ if a subject in them was declared meanwhile.
         let is_kept = |n: usize| shape::argument(&next, n) == shape::argument(&self.stored, n);
-        if level >= Level::THIRD && is_kept(2) && is_kept(5) {
+        if is_kept(2) && is_kept(5) {
             let progress = Term::decode(shape::argument(&next, 6)?).ok()?;
             return Some(vec![note(&agenda::retried(self.number, due, progress))?]);
         }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_api::json::text_of;
 use synod_core::agenda::{Entry, ONCE, author_by, result_in, schedule_progress};
-use synod_core::level::Level;
 use synod_engine_api::activity::{Policy, Progress, cause_of};
 use synod_engine_api::frame::Position;
 
@@ -25,11 +24,16 @@ fn last(ops: &[Op]) -> &Bytes {
 
 fn retried(activity: &Activity, after: u64) -> Activity {
     let failed = Failed { why: Term::atom("busy"), retry_after: Some(Duration::from_secs(after)) };
-    Activity::open(0, last(&activity.end(Err(failed), 0, Level::SECOND)), None).unwrap()
+    let note = Term::decode(last(&activity.end(Err(failed), 0))).unwrap();
+    let [_, Term::Integer(due), progress] = note.parts().collect::<Vec<_>>()[..] else {
+        panic!("{note}")
+    };
+    let entry = Entry { due: *due as u64, progress: progress.clone(), ..activity.entry.clone() };
+    Activity::open(0, &entry.note().encode().unwrap().into(), None).unwrap()
 }
 
 fn result(activity: &Activity, outcome: Result<Term, Failed>) -> String {
-    text_of(result_in(last(&activity.end(outcome, 0, Level::THIRD)[..2])).unwrap().2)
+    text_of(result_in(last(&activity.end(outcome, 0)[..2])).unwrap().2)
 }
 
 #[test]
@@ -98,7 +102,7 @@ fn a_retry_does_not_write_the_work_again() {
     let mut it = activity(1, 0).entry;
     it.work = Term::string("x".repeat(100_000));
     let it = Activity::open(0, &it.note().encode().unwrap().into(), None).unwrap();
-    let ops = it.end(Err(Failed::transient(Term::atom("busy"))), 0, Level::THIRD);
+    let ops = it.end(Err(Failed::transient(Term::atom("busy"))), 0);
     assert!(ops.len() == 1 && last(&ops).len() < 100, "{ops:?}");
 }
 

@@ -201,7 +201,7 @@ impl<C: Clone> Agent<C> {
         };
         if serving.rest(view, &self.queue.scan.router, from, to, self.now) {
             let after = end.map(|(progress, _)| (progress, self.queue.scan.unrepeated.clone()));
-            let note = self.rebuilding.progress_note(view, after.clone());
+            let note = self.rebuilding.progress_note(after.clone());
             take_steps(&mut self.queue.scan.unrepeated, after, &mut self.out);
             self.move_cursor(view, to, note);
         } else if self.queue.scan.selection.takes_all

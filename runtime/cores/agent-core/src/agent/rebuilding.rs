@@ -7,7 +7,6 @@ use super::outbox::Outbox;
 use crate::action::{Action, Note};
 use crate::held::held_note;
 use crate::history::{Deadlines, Progress, Reason, Tally, event_of, predicates_in};
-use crate::input::View;
 use crate::triggers::Item;
 use bytes::Bytes;
 use synod_api::RebuildOf;
@@ -48,10 +47,10 @@ impl Rebuilding {
     }
 
     /// Removes what a rebuild does not commit of a draft: events, work, and writes to the facts of others.
-    pub(super) fn hold_back<C>(&self, view: &impl View, draft: &mut Draft, out: &mut Outbox<C>) {
+    pub(super) fn hold_back<C>(&self, draft: &mut Draft, out: &mut Outbox<C>) {
         let Some(prefix) = &self.prefix else { return };
         let is_own = |predicate: &Indicator| predicate.name.starts_with(&**prefix);
-        let (agent, mut others) = (self.holds_agenda_of(view), Vec::new());
+        let (agent, mut others) = (self.holds_agenda_of(), Vec::new());
         for op in std::mem::take(&mut draft.ops) {
             match &op {
                 Op::Assert { fact, .. } if Indicator::of(fact).is_some_and(|of| is_own(&of)) => {
@@ -72,9 +71,9 @@ impl Rebuilding {
     }
 
     /// Returns the agent that this one rebuilds, if the space keeps the agenda of the rebuild.
-    pub(super) fn holds_agenda_of(&self, view: &impl View) -> Option<&str> {
+    pub(super) fn holds_agenda_of(&self) -> Option<&str> {
         let of = self.of.as_ref()?;
-        (of.holds_agenda && view.has_second_level()).then_some(of.agent.as_str())
+        of.holds_agenda.then_some(of.agent.as_str())
     }
 
     /// Returns how far a rebuild has come after some items, which have had these writes and effects, and what it has not repeated by then.
@@ -116,12 +115,8 @@ impl Rebuilding {
     }
 
     /// Returns the note that stores such a result.
-    pub(super) fn progress_note(
-        &self,
-        view: &impl View,
-        after: Option<(Progress, Tally)>,
-    ) -> Option<Op> {
-        let of = self.of.as_ref().filter(|_| view.has_second_level())?;
+    pub(super) fn progress_note(&self, after: Option<(Progress, Tally)>) -> Option<Op> {
+        let of = self.of.as_ref()?;
         after.and_then(|(progress, tally)| progress.note(&of.agent, &tally))
     }
 
@@ -178,7 +173,7 @@ pub(super) fn repeated_commits(items: &[Item]) -> Option<Bytes> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::tests::Space;
+
     use synod_core::kb::End;
 
     #[test]
@@ -191,7 +186,7 @@ mod tests {
             let ops = vec![write("new:p"), write("q")];
             let mut draft = Draft { version: 0, reads: Vec::new(), ops: ops.clone() };
             let mut out = Outbox::<()>::new();
-            rebuilding.hold_back(&Space::default(), &mut draft, &mut out);
+            rebuilding.hold_back(&mut draft, &mut out);
             assert_eq!(draft.ops, ops[..kept]);
             assert_eq!(matches!(out.pop(), Some(Action::Note(Note::HeldWrite(_)))), kept == 1);
         }

@@ -140,7 +140,6 @@ impl<C: Clone> Agent<C> {
                 format!("`synod agent letters {}` lists and drops them", self.settings.name);
             return Err(format!("the limit of dead letters is reached ({remedy})"));
         }
-        letter.time.take_if(|_| !view.has_second_level());
         Ok(self.tenure.letter(letter, to.unwrap_or(self.tenure.cursor)))
     }
 

@@ -13,11 +13,9 @@ use crate::results::note_handled;
 use crate::triggers::MAX_TIMERS;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_core::agenda::time_in;
 use synod_core::apply::{Outcome, Refusal};
-use synod_core::command::{Command, Draft, OnCommit, Op, Origin, Record, Transaction, whole_name};
+use synod_core::command::{Command, Draft, OnCommit, Origin, Record, Transaction, whole_name};
 use synod_core::kb::Position;
-use synod_core::runs::RunNote;
 use synod_core::subject::Subjects;
 use synod_engine_api::frame::{self, Effect, FromEngine, Level, Renewal, Run, Trigger};
 
@@ -39,7 +37,7 @@ impl<C: Clone> Agent<C> {
                     return self.engine_died("proposed a malformed transaction");
                 };
                 let (draft, mut run) =
-                    (Arc::new(self.own_writes(view, draft)), self.proposal(run, effects));
+                    (Arc::new(self.own_writes(draft)), self.proposal(run, effects));
                 run.set_draft(proposal, Arc::clone(&draft));
                 self.ask(Question::Turn(draft, None), Pending::Run(run));
             }
@@ -77,14 +75,8 @@ impl<C: Clone> Agent<C> {
     }
 
     /// Returns what is committed of a draft.
-    fn own_writes(&mut self, view: &impl View, mut draft: Draft) -> Draft {
-        // Only a replay needs these notes, so older members must not keep the handler from committing.
-        draft.ops.retain(|op| match op {
-            Op::Note { note } if time_in(note).is_some() => view.has_second_level(),
-            Op::Note { note } if RunNote::is_one(note) => view.has_third_level(),
-            _ => true,
-        });
-        self.rebuilding.hold_back(view, &mut draft, &mut self.out);
+    fn own_writes(&mut self, mut draft: Draft) -> Draft {
+        self.rebuilding.hold_back(&mut draft, &mut self.out);
         draft
     }
 
@@ -141,12 +133,12 @@ impl<C: Clone> Agent<C> {
         if !self.rebuilding.is_rebuild() {
             run.endings(batch).report(&mut ops, view.subjects().as_deref());
             note_handled(whole_name(&self.tenure.agent), &handled, &mut ops);
-        } else if let Some(agent) = self.rebuilding.holds_agenda_of(view) {
+        } else if let Some(agent) = self.rebuilding.holds_agenda_of() {
             note_arrivals(agent, &handled, &mut ops);
         }
         ops.extend(letters);
         let after = run.after_steps(batch, &self.rebuilding, &self.queue.scan.unrepeated);
-        ops.extend(self.rebuilding.progress_note(view, after));
+        ops.extend(self.rebuilding.progress_note(after));
         let on_commit = OnCommit { ends, ..OnCommit::NONE };
         let transaction =
             Transaction { on_commit, ..Transaction::new(origin, version, reads, ops) };

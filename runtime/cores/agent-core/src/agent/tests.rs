@@ -37,10 +37,6 @@ impl View for Space {
         true
     }
 
-    fn has_second_level(&self) -> bool {
-        true
-    }
-
     fn has_leader(&self) -> bool {
         true
     }

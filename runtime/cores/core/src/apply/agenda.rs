@@ -39,7 +39,7 @@ impl AgendaKeeper {
     /// Entries are found by their keys as these are stored, and a declaration of subjects changes how a key is stored. So a
     /// key that was proposed before the declaration conflicts. So does a sealed one, until all entries are sealed.
     pub(super) fn check_keys(&mut self, kb: &Kb, level: Level, ops: &[Op]) -> Option<Refusal> {
-        if level < Level::THIRD {
+        if !level.guards_agenda_keys() {
             return None;
         }
         let mut keys = ops.iter().filter_map(|op| match instruction(op)? {
@@ -64,8 +64,8 @@ impl AgendaKeeper {
         }
         let has_any = entries(kb)
             .any(|(_, it)| Head::of(&it.bytes).is_some_and(|it| declared.is_unsealed_in(it.key)));
-        // From the third level on, no such entry can be added.
-        if !has_any && level >= Level::THIRD {
+        // Then no such entry can be added.
+        if !has_any && level.guards_agenda_keys() {
             self.sealed_for = declared;
         }
         has_any
@@ -116,7 +116,7 @@ impl AgendaKeeper {
         note: &Bytes,
     ) {
         // Other options are no reason to do the same work twice.
-        let is_by_work = level >= Level::FIFTH && head.takes_turns();
+        let is_by_work = level.shares_agenda_keys() && head.takes_turns();
         let like = self.agenda.number_like(note).filter(|_| is_by_work);
         let is_pending = |it: &Bytes| ended_in(it).is_none_or(|it| awaits(agents, head.owner, it));
         let mut is_repeated = false;
@@ -136,7 +136,7 @@ impl AgendaKeeper {
 
     /// Returns the numbers of the entries that cannot be pending beside a new one.
     fn rivals(&self, level: Level, head: &Head<'_>) -> Vec<i64> {
-        if level < Level::FIFTH || head.replaces() {
+        if !level.shares_agenda_keys() || head.replaces() {
             return self.agenda.numbers_of(head.owner, head.key).collect();
         }
         // A schedule of version 0.3.0 does not say whose it is.

@@ -75,7 +75,7 @@ impl Conflicts {
         transaction: &Transaction,
     ) -> Option<Refusal> {
         let version = transaction.version;
-        if level < Level::SECOND || !(1..self.key_versions.floor()).contains(&version) {
+        if !level.guards_migrations() || !(1..self.key_versions.floor()).contains(&version) {
             return None;
         }
         let written: BTreeSet<_> = transaction.ops.iter().filter_map(Op::written).collect();

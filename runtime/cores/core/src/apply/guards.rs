@@ -45,7 +45,7 @@ impl Guards {
         level: Level,
         transaction: &Transaction,
     ) -> Option<Refusal> {
-        if level < Level::SECOND {
+        if !level.guards_invariants() {
             return None;
         }
         let notes = || {
@@ -77,7 +77,7 @@ pub(super) fn check_exchange(
     level: Level,
     exchange: &Exchange,
 ) -> Option<Refusal> {
-    if level < Level::SECOND {
+    if !level.guards_invariants() {
         return None;
     }
     let mut exchanged = exchange.predicates.iter().flat_map(|(one, other)| [one, other]);

@@ -8,7 +8,6 @@ use super::tickets::write_ticket;
 use super::{Module, Outcome, Queued, State};
 use crate::command::{Layout, Mode, Reservation, codec};
 use crate::kb::key::Keyer;
-use crate::level::Level;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_term::cbor::{Error, Reader, Writer};
@@ -86,8 +85,7 @@ impl Drop for ItemWriter<'_> {
 /// Encodes the head and the predicates.
 pub(super) fn encode_first(state: &State) -> Vec<Bytes> {
     let mut w = Writer::new();
-    // A state of the first level has the bytes, and so the digest, that it has in releases without levels.
-    if state.level() == Level::FIRST {
+    if !state.level().is_in_head() {
         w.array(11).uint(kind::HEAD);
     } else {
         w.array(14)

@@ -257,8 +257,8 @@ impl Membership {
         if admit.after < self.raised_at {
             return Some(Refusal::TooOld);
         }
-        // The log's time may be ahead for good, so from the second level on only the proposer checks the expiry.
-        let is_valid = |ticket: &Ticket| self.level > Level::FIRST || time <= ticket.until;
+        let is_valid =
+            |ticket: &Ticket| self.level.leaves_expiry_to_proposer() || time <= ticket.until;
         let is_open = match &admit.ticket {
             // The founder needs no ticket, and neither does a member that has lost its log and joins again.
             None => self.last == 0 || self.may_rejoin(admit),
@@ -407,7 +407,7 @@ impl Membership {
 
     pub(super) fn issue_ticket(&mut self, issue: &IssueTicket, index: u64, time: u64) -> Outcome {
         // A ticket that has expired when it is issued shows that the log's time is ahead.
-        let is_ahead = self.level > Level::FIRST && issue.until < time;
+        let is_ahead = self.level.leaves_expiry_to_proposer() && issue.until < time;
         if !is_ahead {
             self.tickets.expire(time);
         }

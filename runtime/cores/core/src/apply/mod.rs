@@ -35,6 +35,7 @@ mod records;
 mod replacement;
 mod reservations;
 mod restore;
+mod rules;
 mod sessions;
 mod snapshot;
 #[cfg(test)]

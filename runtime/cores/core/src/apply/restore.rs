@@ -195,7 +195,7 @@ impl Restore {
     fn head(&mut self, entries: usize, r: &mut Reader<'_>) -> Result<(), RestoreError> {
         if entries != 10 {
             let level = Level(r.uint32()?).supported()?;
-            if entries != 13 || level <= Level::FIRST {
+            if entries != 13 || !level.is_in_head() {
                 return Err(r.invalid("a head of another length").into());
             }
             self.state.membership.restore_level(level, r.uint()?, Corrections::read(r)?);

@@ -9,7 +9,6 @@ use super::{State, agenda, records};
 use crate::change::{Change, Effect};
 use crate::command::{ClientNumber, LetterNote, Op, Origin, RangeRead, Transaction, whole_name};
 use crate::kb::{Fact, Indicator, Position};
-use crate::level::Level;
 use crate::subject::{FORGOTTEN, subjects_of_work, work_key};
 use bytes::Bytes;
 
@@ -117,7 +116,7 @@ impl State {
     /// Carries out an operation. If a transaction retracts a fact twice, the second time has no effect.
     pub(super) fn write(&mut self, n: u32, op: &Op) -> Option<Effect> {
         let Chain { index, time, .. } = self.place;
-        if self.level() >= Level::FIFTH {
+        if self.level().tracks_work_of_subjects() {
             subjects_of_work(op)
                 .into_iter()
                 .for_each(|id| self.conflicts.raise(work_key(id), index));

@@ -57,7 +57,6 @@ mod tests {
         let plain = Command::Transact(emitting(WORKFLOW)).encode();
         let short = Command::compressed_if_of_workflows(plain.clone());
         assert!(short.len() < plain.len() / 2 && Command::is_compressed(&short));
-        assert_eq!(Command::level_of(&short), Level::FOURTH);
         let read = Command::decode(&short).unwrap();
         assert_eq!(
             read,

@@ -3,15 +3,12 @@
 use super::codec::{RAISE, TRANSACT};
 use super::invariants::{DECLARES, has_dialect, is_in_dialect};
 use super::membership::SETTINGS_REGISTRY;
-use super::transaction_codec::{is_packed, may_be_packed, may_have_note};
 use super::{Command, LetterNote, OnCommit, Op};
-use crate::agenda::{is_delayed, needs_fifth_level, needs_third_level, owner_in};
+use crate::agenda::{is_delayed, needs_fifth_level, needs_third_level};
 use crate::kb::ORDERED;
 use crate::level::{Level, TooNew};
-use bytes::Bytes;
 use synod_term::cbor::Reader;
 use synod_term::shape::predicate;
-use synod_term::spelling::is_spelled;
 
 impl Command {
     /// The level that a space must have for this command. Below it, the command is refused as malformed, as it is by a
@@ -72,37 +69,6 @@ impl Command {
             | Self::Raise { .. } => Level::FIRST,
             Self::CorrectTime => Level::SECOND,
         }
-    }
-
-    /// The level at which a command may be proposed. A plain transaction, as nearly all commands are, is not decoded for it.
-    pub fn level_of(command: &Bytes) -> Level {
-        if Self::is_compressed(command) {
-            return Level::FOURTH;
-        }
-        if command.starts_with(&[0x86, TRANSACT as u8])
-            && !may_have_note(command)
-            && !may_be_packed(command)
-            && !is_spelled(command)
-        {
-            return Level::FIRST;
-        }
-        Self::decode(command).map_or(Level::FIRST, |it| {
-            let is_packed = matches!(&it, Self::Transact(it) if is_packed(&it.ops));
-            if is_packed || it.has_spelling() { it.level().max(Level::SECOND) } else { it.level() }
-        })
-    }
-
-    /// Whether any level takes an encoded command, but only the fifth as its program means it: it plans work, or is of a workflow.
-    pub fn is_meant_for_fifth_level(command: &Bytes) -> bool {
-        let plans = |op: &Op| matches!(op, Op::Note { note } if owner_in(note).is_some());
-        Self::is_compressed(command)
-            || may_have_note(command)
-                && matches!(Self::decode(command), Ok(Self::Transact(it)) if it.ops.iter().any(plans))
-    }
-
-    /// Whether one of its terms has a spelling. Only the proposer checks this, since no release looks into terms to apply them.
-    pub fn has_spelling(&self) -> bool {
-        self.terms().any(|term| is_spelled(term))
     }
 
     /// Whether an encoded command is a transaction in one of the longer forms of the second level.

@@ -22,7 +22,7 @@ const FEW_RETRACTIONS: usize = 1024;
 
 /// Whether retractions that follow each other are written as one item. That needs the second level, so it is only done where
 /// they would not fit otherwise.
-pub(super) fn is_packed(ops: &[Op]) -> bool {
+fn is_packed(ops: &[Op]) -> bool {
     let size = |op: &Op| match op {
         Op::Retract { .. } => 14,
         Op::Assert { fact: term, .. } | Op::Emit { event: term } | Op::Note { note: term } => {
@@ -33,18 +33,8 @@ pub(super) fn is_packed(ops: &[Op]) -> bool {
         && ops.iter().map(size).sum::<usize>() > MAX_TRANSACTION_BYTES
 }
 
-/// Whether an encoded transaction may be packed: a cheap test.
-pub(super) fn may_be_packed(command: &[u8]) -> bool {
-    command.len() > MAX_TRANSACTION_BYTES / 14
-}
-
 fn retraction(op: &Op) -> Option<(&Indicator, i64)> {
     if let Op::Retract { predicate, order } = op { Some((predicate, *order)) } else { None }
-}
-
-/// Whether an encoded transaction may have a note: a cheap test for its first bytes, up to the tag of its term.
-pub(super) fn may_have_note(command: &[u8]) -> bool {
-    command.windows(3).any(|bytes| bytes == [0x82, NOTE as u8, 0xd8])
 }
 
 impl Transaction {

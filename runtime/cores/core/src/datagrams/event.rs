@@ -1,13 +1,8 @@
 //! Datagrams as events: `datagram(Tunnel, Node, Group:Port, From, bytes(Bytes))`. A sixth argument is the site, if the
 //! tunnel names one.
-
-use crate::level::Level;
 use bytes::Bytes;
 use core::net::{IpAddr, SocketAddr};
 use synod_term::{Term, TermError, shape};
-
-/// The level from which events may have a site, or addresses of IPv6. Earlier releases would take them for other events.
-pub const SITES_AND_IPV6: Level = Level::FOURTH;
 
 /// The maximum length of the name of a site, in bytes.
 pub const MAX_SITE_BYTES: usize = 64;

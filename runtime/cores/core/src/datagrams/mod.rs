@@ -13,8 +13,7 @@ mod tests;
 
 pub use batch_size::BatchSize;
 pub use event::{
-    Capturer, Datagram, MAX_SITE_BYTES, SESSION_PREFIX, SITES_AND_IPV6, endpoint, label, octets,
-    read_endpoint,
+    Capturer, Datagram, MAX_SITE_BYTES, SESSION_PREFIX, endpoint, label, octets, read_endpoint,
 };
 pub use publisher::{
     Batch, Captured, Counts, End, MAX_BATCH, MAX_BATCH_BYTES, MAX_WAIT, MAX_WAITING,

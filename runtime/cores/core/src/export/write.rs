@@ -1,9 +1,8 @@
 //! Writing of exports.
 
 use super::void::{check, encoded};
-use super::{CHECK_BYTES, END, HEADER_ITEMS, Header, MAGIC, Void, version_for};
+use super::{CHECK_BYTES, END, HEADER_ITEMS, Header, MAGIC, VERSION, Void};
 use crate::apply::{Chain, time_after};
-use crate::level::Level;
 use crate::log::SELF_DESCRIBED;
 use std::ops::Range;
 use synod_term::cbor;
@@ -20,20 +19,9 @@ pub struct Writer {
 impl Writer {
     /// Begins an export of all commands after `place`.
     pub fn begin(space: [u8; 32], name: &str, place: &Chain, out: &mut Vec<u8>) -> Self {
-        Self::begin_at(Level::SUPPORTED, space, name, place, out)
-    }
-
-    /// The same for commands up to a level, in the oldest version that can hold them.
-    pub fn begin_at(
-        level: Level,
-        space: [u8; 32],
-        name: &str,
-        place: &Chain,
-        out: &mut Vec<u8>,
-    ) -> Self {
         let header = Header::after(space, name, place);
         append(out, |w| {
-            w.tag(SELF_DESCRIBED).array(HEADER_ITEMS).text(MAGIC).uint(version_for(level));
+            w.tag(SELF_DESCRIBED).array(HEADER_ITEMS).text(MAGIC).uint(VERSION);
             w.bytes(&header.space).text(&header.name).uint(header.first).bytes(&header.chain);
         });
         Self { chain: *place }

@@ -197,10 +197,9 @@ pub fn export(
     is_admin: bool,
 ) -> BoxFuture<'static, Result<Chunks, ErrorBody>> {
     Box::pin(async move {
-        let open = if follow { Exporter::open_to_follow } else { Exporter::open };
         let open = move |past: &Past| {
             let guard = (!is_admin).then(|| RecordGuard::open(past, span.clone())).transpose()?;
-            Ok(Export(open(past, span)?, guard))
+            Ok(Export(Exporter::open(past, span)?, guard))
         };
         stream(space, follow, MAX_QUEUED_CHUNKS, open, None).await
     })

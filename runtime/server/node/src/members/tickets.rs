@@ -59,7 +59,7 @@ pub async fn revoke(space: &Space) -> Result<(), ErrorBody> {
     let after = space.quorum_index().await.unwrap_or_else(|| space.feed().applied());
     let revoke = Command::RevokeTickets { hashes: Vec::new(), after };
     committed(space.commit(&revoke).await)?;
-    if space.roll().is_open() && space.level() >= Level::THIRD {
+    if space.roll().is_open() && space.level() >= Level::WRITABLE {
         synod_net::drop_observers(space, &[]).await?;
     }
     Ok(())

@@ -62,14 +62,14 @@ pub async fn broadcast(
     wait: Option<&Wait>,
 ) -> Result<Outcome, ErrorBody> {
     let mut ops = vec![Op::Emit { event: term }];
-    if !space.levels().keeps_spellings() {
+    if !space.levels().wants_spellings() {
         spellings::normalize(&mut ops);
     }
     if let Some(wait) = wait {
         let note = awaited(wait.agent.as_deref()).encode();
         ops.extend(note.map(|note| Op::Note { note: note.into() }));
     }
-    ops.extend(synod_space::spans::note(space, synod_space::spans::current()));
+    ops.extend(synod_space::spans::note(synod_space::spans::current()));
     let draft = Draft { version: 0, reads: Vec::new(), ops };
     Ok(match commit_draft(space, once.as_slice(), draft).await {
         Committed::At(index) => Outcome::Committed { index },
@@ -197,7 +197,7 @@ pub fn propose(
     Draft { version, reads, mut ops }: Draft,
     reply: &mpsc::UnboundedSender<(u64, Option<Ended>)>,
 ) -> Result<(), NotProposed> {
-    if !space.levels().keeps_spellings() {
+    if !space.levels().wants_spellings() {
         spellings::normalize(&mut ops);
     }
     let origin = Origin::Session { id: session, seq, acked };

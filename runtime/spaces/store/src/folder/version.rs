@@ -40,12 +40,6 @@ pub fn require_level(space: &Path, level: Level) -> Result<(), FolderError> {
     }
 }
 
-/// Returns a level that the log of a space has not passed so far: that of its data folder.
-pub fn level_bound(space: &Path) -> Level {
-    let version = root_of(space).and_then(|root| check_version(root).ok());
-    version.map_or(Level::SUPPORTED, |version| Level(Level::FIRST.0 + version - FIRST_VERSION))
-}
-
 /// Returns the version of a data folder, and gives one to a new folder.
 pub(super) fn check_version(root: &Path) -> Result<u32, FolderError> {
     let path = root.join(FILE);

@@ -5,10 +5,8 @@
 
 use super::envelopes::{EnvelopeSource, EnvelopeThread};
 use super::{At, Past, PastError, Span, next_place};
-use crate::folder::level_bound;
 use synod_core::apply::Chain;
 use synod_core::export::{Envelopes, Writer};
-use synod_core::level::Level;
 
 pub use super::envelopes::PIECE;
 
@@ -27,15 +25,6 @@ pub struct Exporter {
 impl Exporter {
     /// Opens the export at the beginning of the span. Blocks.
     pub fn open(past: &Past, span: Span) -> Result<Self, PastError> {
-        Self::open_at(level_bound(past.snapshots.root()), past, span)
-    }
-
-    /// The same for one that is [renewed](Self::renew): the space's level may rise meanwhile.
-    pub fn open_to_follow(past: &Past, span: Span) -> Result<Self, PastError> {
-        Self::open_at(Level::SUPPORTED, past, span)
-    }
-
-    fn open_at(level: Level, past: &Past, span: Span) -> Result<Self, PastError> {
         let span = past.corrected(span);
         let begins = span.point_before();
         let (mut state, mut commands) = past.state_before(begins)?;
@@ -56,7 +45,7 @@ impl Exporter {
             _ => {}
         }
         let mut begin = Vec::new();
-        let writer = Writer::begin_at(level, past.id(), past.name(), &place, &mut begin);
+        let writer = Writer::begin(past.id(), past.name(), &place, &mut begin);
         let thread = EnvelopeThread::start(EnvelopeSource::new(commands, span, state, held))?;
         Ok(Self { writer, begin: Some(begin), thread: Some(thread), source: None })
     }

@@ -84,7 +84,7 @@ impl Driver {
             assert!(Progress::read(&activity.entry.progress).unwrap().failed <= POLICY.retries);
             let (work, end) = (activity.entry.work.clone(), now + world.rng.below(60_000));
             let outcome = if world.rng.one_in(3) { Err(Failed::transient(work)) } else { Ok(work) };
-            self.attempts.insert(slot, (end, activity.end(outcome, end, state.level())));
+            self.attempts.insert(slot, (end, activity.end(outcome, end)));
         }
         assert!(self.attempts.len() as u64 <= POLICY.concurrency, "too many run at a time");
         let ended = self.attempts.values().filter(|(end, _)| *end <= now);

@@ -126,6 +126,10 @@ impl Host {
     /// Gives the agent one input, if there is one that it waits for. Returns `None` if it or its node has ended.
     pub(super) fn step(&mut self, world: &mut World) -> Option<()> {
         let Self { agent, shell, .. } = self;
+        // A node lets no agent begin below this level.
+        if shell.view(world)?.run.state().level() < synod_core::level::Level::WRITABLE {
+            return Some(());
+        }
         shell.find_log_end(world);
         let applied = shell.view(world)?.applied();
         let (interest, now) = (agent.interest(), world.now);
@@ -207,7 +211,7 @@ impl Shell {
     }
 
     fn hear_engine(&mut self, world: &mut World) -> Option<Input<Rc<()>>> {
-        let plans = self.view(world)?.has_second_level() && world.now < LAST;
+        let plans = world.now < LAST;
         let may_queue = self.view(world)?.has_fifth_level();
         let engine = self.engine.as_mut().expect("it listens to no engine");
         engine.may_queue = may_queue;
@@ -371,10 +375,6 @@ impl View for Sight<'_> {
 
     fn has_fifth_level(&self) -> bool {
         self.run.state().level() >= synod_core::level::Level::FIFTH
-    }
-
-    fn has_second_level(&self) -> bool {
-        self.run.state().level() >= synod_core::level::Level::SECOND
     }
 
     fn has_leader(&self) -> bool {

@@ -87,7 +87,7 @@ impl Agents {
             return Some(Outcome::Refused(index, Refusal::StaleEpoch));
         }
         // Partitions that have ended leave only cursors, and the rebuild's takes the place of all of them.
-        let has_partitions = match level >= Level::THIRD {
+        let has_partitions = match level.swaps_over_ended_partitions() {
             true => one.partitioning.layout.count > 0,
             false => self.is_partitioned(&agent.0),
         };

@@ -115,7 +115,7 @@ impl Agents {
         };
         // Another partition may have taken the last room since the sender has looked.
         let fits = |it: &&mut Agent| {
-            level >= Level::FIFTH
+            level.keeps_all_letters()
                 || it.partitioning.layout.count == 0
                 || it.has_room_for_letter(position, letter.event.len())
         };
@@ -125,7 +125,7 @@ impl Agents {
         // A copy, since a slice would keep the whole log record in memory.
         letter.event = Bytes::copy_from_slice(&letter.event);
         agent.letters.insert(position, letter);
-        if level < Level::FIFTH {
+        if !level.keeps_all_letters() {
             agent.drop_oldest_letters();
         }
         Outcome::Committed(index)

@@ -88,9 +88,6 @@ fn a_key_rule_or_an_invariant_with_a_dialect_needs_the_third_level() {
         let (name, rules, predicates) = (plain.clone(), Vec::new(), Default::default());
         let fact = Definition { name, goal, rules, predicates }.fact("a").unwrap();
         let ops = vec![assert(fact), declares("a")];
-        assert_eq!(
-            Command::level_of(&by_session(1, 1, 0, Draft { ops, ..nothing(0) }).encode()),
-            level
-        );
+        assert_eq!(by_session(1, 1, 0, Draft { ops, ..nothing(0) }).level(), level);
     }
 }

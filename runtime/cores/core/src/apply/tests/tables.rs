@@ -233,19 +233,12 @@ fn a_transaction_retracts_more_facts_than_it_could_name_singly() {
     let (mut kb, mut view) = (replica(&space.state, &tables), View::new(1));
     (1..count).for_each(|order| assert_eq!(view.retract(&kb, &p2(), order), Ok(true)));
     let command = by_session(space.session, 1, 0, view.finish()).encode();
-    assert!(command.len() < 301_000 && Command::level_of(&command) == Level::SECOND);
+    assert!(command.len() < 301_000);
     let mut w = synod_term::cbor::Writer::new();
     space.state.apply(0, &command).change.unwrap().write_for(&mut w, |_| true);
     assert!(w.len() < 301_000);
     Change::read(&mut synod_term::cbor::Reader::new(w.as_slice())).unwrap().apply_to(&mut kb);
     assert_eq!((kb.len(), space.state.kb().len()), (1, 1));
-
-    // What 0.2.0 could write, its members can still read.
-    let ops = (0..196_000).map(|order| Op::Retract { predicate: p2(), order }).collect();
-    assert_eq!(
-        Command::level_of(&by_session(1, 2, 0, Draft { ops, ..nothing(0) }).encode()),
-        Level::FIRST
-    );
 }
 
 #[test]
