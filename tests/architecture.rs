@@ -102,7 +102,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "synod-history",
         "runtime/agents/history",
         "agenda agent-core api bulk context core engine-client engines goals offline programs \
-         prolog remote space store supervisor term",
+         prolog space store supervisor term",
     ),
     ("synod-http", "runtime/base/http", "json term"),
     ("synod-introducer", "runtime/capabilities/introducer", "api bridge capability cli net"),
@@ -134,7 +134,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod-remote",
         "runtime/agents/remote",
-        "api bridge core engine-client net programs prolog space term",
+        "api bridge core engine-client net prolog space term",
     ),
     ("synod-sim", "tests/sim", "agent-core api core engine-api term"),
     ("synod-solver", "runtime/base/solver", "term"),
@@ -158,7 +158,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "runtime/commands/verbs",
         "api bridge capability cli core json net offline programs prolog store term",
     ),
-    ("synod-web", "runtime/capabilities/web", "api capability cli core http net space store"),
+    ("synod-web", "runtime/capabilities/web", "api capability cli core http net space store term"),
 ];
 
 /// The beginnings of the packages' folders, from the lowest layer on. The last one is the binary's.

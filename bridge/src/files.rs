@@ -2,6 +2,7 @@
 
 use crate::book::Book;
 use crate::{Error, parse_address};
+use encoding_rs::UTF_8;
 use libp2p::Multiaddr;
 use serde::{Deserialize, Deserializer, de};
 use std::fs;
@@ -38,11 +39,10 @@ fn addresses<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Multiaddr>, D::Er
 pub(crate) fn read_seeds(folder: &Path) -> Result<Seeds, Error> {
     let path = folder.join(SEEDS_FILE);
     let failed = |why: String| Error::File { path: path.clone(), why };
-    match fs::read_to_string(&path) {
+    match fs::read(&path).map(|bytes| UTF_8.decode(&bytes).0.into_owned()) {
         // So a power cut leaves the file, if it comes soon after the first start.
         Ok(text) if text.trim_matches('\0').trim().is_empty() => Ok(Seeds::default()),
-        // An editor may have put a byte order mark before it.
-        Ok(text) => serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
+        Ok(text) => serde_json::from_str(&text).map_err(|error| {
             failed(format!("{error}: expected {{\"peers\": [], \"signallers\": []}}"))
         }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {

@@ -49,8 +49,8 @@ pub(crate) fn read<T>(
     if mode & 0o077 != 0 {
         return Err(KeyError::Mode { path: path.into(), mode });
     }
-    let mut text = String::new();
-    file.take(MAX_BYTES).read_to_string(&mut text).map_err(io)?;
-    parse(text.trim_start_matches('\u{feff}'))
+    let mut bytes = Vec::new();
+    file.take(MAX_BYTES).read_to_end(&mut bytes).map_err(io)?;
+    parse(&encoding_rs::UTF_8.decode(&bytes).0)
         .map_err(|why| KeyError::Content { path: path.into(), why })
 }

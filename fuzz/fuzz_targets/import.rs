@@ -41,7 +41,7 @@ fn read(file: &[u8], hints: Option<Hints<'_>>) -> (Vec<Row>, Result<(), ReadErro
         found.push(row);
         true
     };
-    let ended = Source::open(file).and_then(|source| match hints {
+    let ended = Source::open(file, None).and_then(|source| match hints {
         Some(hints) => Table::find(&source.text, hints)?.read(source, take),
         None => read_clauses(source, take),
     });

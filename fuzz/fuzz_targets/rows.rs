@@ -18,7 +18,7 @@ fuzz_target!(|bytes: &[u8]| {
     let (Some(first), Some(file)) = (parts.next(), parts.next()) else { return };
     let template = Template::parse(&String::from_utf8_lossy(first)).ok();
     for format in [None, Some(Format::Csv), Some(Format::Jsonl)] {
-        let Ok(rows) = Rows::read(file.to_vec(), template.clone(), format) else { continue };
+        let Ok(rows) = Rows::read(file, None, template.clone(), format) else { continue };
         for (_, event) in rows.events().flatten() {
             check(event, template.as_ref());
         }
@@ -33,7 +33,7 @@ fn check(event: Term, template: Option<&Template>) {
         if !writer.add(&row).expect("a row") {
             continue;
         }
-        let rows = Rows::read(writer.take(Vec::new()), None, Some(format)).expect("a file");
+        let rows = Rows::read(&writer.take(Vec::new()), None, None, Some(format)).expect("a file");
         let events: Vec<_> =
             rows.events().map(|row| row.map(|(_, event)| event.encode())).collect();
         assert_eq!(events, [Ok(row.event.encode())], "{format:?}: {}", row.event);

@@ -1,7 +1,7 @@
 //! The files of a program as text, for any machine.
 
 use std::borrow::Cow;
-use synod_core::plain_text::{TextError, decode, from_latin_1};
+use synod_term::plain_text::{Flaw, TextError, decode, decode_latin1};
 use synod_term::text::{PieceKind, Pieces};
 
 /// The names of ISO 8859-1 in `:- encoding(NAME).`
@@ -19,14 +19,25 @@ pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
     let declared = declared.unwrap_or_default().trim_matches('\'').to_lowercase();
     // A text that has been decoded, as for another node, still has its declaration.
     match LATIN_1.contains(&&*declared) && std::str::from_utf8(bytes).is_err() {
-        true => Ok(Cow::Owned(from_latin_1(bytes))),
+        true => Ok(decode_latin1(bytes)),
         false => decode(bytes),
     }
 }
 
+/// Returns what is said of a program's file that is no text.
+pub(crate) fn advice(flaw: Flaw) -> String {
+    let other = match flaw {
+        Flaw::Malformed(_) => {
+            ", or declare its encoding in the first line: `:- encoding(iso_latin_1).`"
+        }
+        Flaw::Binary => "",
+    };
+    format!("{flaw}: save the file as UTF-8{other}")
+}
+
 /// Returns the text of any file, with the lines and columns that a machine counts.
 pub fn text_of(bytes: &[u8]) -> String {
-    with_line_feeds(&decoded(bytes).unwrap_or_else(|_| from_latin_1(bytes).into()))
+    with_line_feeds(&decoded(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes)))
 }
 
 /// Returns the pieces of a text that are neither comments nor blanks.

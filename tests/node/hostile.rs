@@ -24,7 +24,7 @@ fn a_program_that_is_no_file_of_text_is_refused_at_once() {
         (path(&pipe), "not a regular file"),
         (path(world.path()), "not a regular file"),
         (path(&large), "at most 16 MiB"),
-        (path(&bytes), "invalid UTF-8 at byte 33, in line 2"),
+        (path(&bytes), "line 2, column"),
     ] {
         let ran = world.run(["run", &program, "--agent", "x", "--detach"]);
         assert_eq!(ran.code, 2, "{program}: {ran:?}");

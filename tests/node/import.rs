@@ -193,8 +193,8 @@ fn nothing_is_imported_from_a_wrong_file() {
     refused(&world, &["import", &world.program("wrong.pl", &wrong)], &why);
     let file = world.program("prices.csv", "");
     std::fs::write(&file, b"Ware;Preis\r\nK\xe4se \x80;1.234,50\r\n").unwrap();
-    let args = ["import", &file, "--term=price", "--decimal-comma"];
-    for (len, flag) in (2..).zip(["--term", "--decimal-comma"]) {
+    let args = ["import", &file, "--encoding=latin1", "--term=price", "--decimal-comma"];
+    for (len, flag) in (2..).zip(["--encoding", "--term", "--decimal-comma"]) {
         refused(&world, &args[..len], &[flag]);
     }
     assert_eq!(node.space("local")["facts"], 0);
@@ -220,11 +220,13 @@ fn ordinary_columns_need_no_options_and_the_advice_for_others_can_be_pasted() {
         ("a.csv", b"id,title\n1,Emma\n2,1984\n", "r(1,'Emma'). r(2,'1984'). ", "read as atoms"),
         ("a.csv", b"id,zip\n1,10115\n2,01067\n", "r(1,'10115'). r(2,'01067'). ", "read as atoms"),
         ("a.json", br#"[{"id":1,"zip":"10115"}]"#, "r(1,'10115'). ", "digits in quotes"),
-        ("a.csv", b"id,name\n1,M\xfcller\n", "r(1,'Müller'). ", "Latin-1"),
     ] {
         let ran = read(name, bytes, "r");
         assert!(ran.stdout.replace('\n', " ") == facts && ran.stderr.contains(remark), "{ran:?}");
     }
+    let refused = read("a.csv", b"id,name\n1,Gy\xf5r\n", "r");
+    assert!(refused.code == 2 && refused.stdout.is_empty(), "{refused:?}");
+    assert!(["line 2", "--encoding"].iter().all(|it| refused.stderr.contains(it)), "{refused:?}");
     let doubtful = b"id,2023 cvap\n1,10\n2,20\n3,3O\n";
     let advice = read("a.csv", doubtful, "r").stderr;
     let term = advice.rsplit("--term '").next().unwrap().split('\'').next().unwrap();

@@ -187,7 +187,7 @@ codes, `\+` in grammar rules, and built-in operators as operands (`Op == +`). Th
 - A rule is rewritten before it is stored if it uses `phrase/2` or `*->`. In a module, so is one that uses `format/2` or
   a predicate that `library(swi)` replaces. Retract such rules by their head: `retract((p(_) :- _))`.
 - There is no terminal: `read/1` returns `end_of_file`.
-- Source files are UTF-8 or UTF-16. For ISO 8859-1, begin with `:- encoding(iso_latin_1).`
+- Source files are UTF-8, or UTF-16 with a byte order mark. For ISO 8859-1, begin with `:- encoding(iso_latin_1).`
 
 ### Keys, conflicts and speed
 

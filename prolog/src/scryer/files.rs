@@ -14,8 +14,8 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::path::Path;
-use synod_core::plain_text::TextError;
 use synod_term::Term;
+use synod_term::plain_text::TextError;
 
 #[derive(Default)]
 pub(super) struct Files {
@@ -75,7 +75,7 @@ impl Files {
         let Some(bytes) = host.contents(file, saved.clone()) else { return Ok(Term::EMPTY) };
         let text = match decoded(&bytes) {
             Ok(text) => text,
-            Err(error) => return Err(self.undecodable(file, &bytes, &error)),
+            Err(error) => return Err(self.undecodable(file, &error)),
         };
         let text = converted_file(&text);
         let Spliced { mut text, origins } =
@@ -112,20 +112,10 @@ impl Files {
     }
 
     /// Returns `error(encoding(Offset, Why), _)`.
-    fn undecodable(&mut self, file: &str, bytes: &[u8], error: &TextError) -> Ball {
-        let (offset, why) = match error {
-            TextError::NotUtf8 { byte, offset, .. } => {
-                // The text up to there gives the line and the column.
-                let before = String::from_utf8_lossy(&bytes[..*offset]);
-                self.set_text(file, before.replace("\r\n", " \n").replace('\r', "\n"));
-                let why = format!(
-                    "byte 0x{byte:02x} is not UTF-8: save the file as UTF-8, or declare its encoding in the first \
-                     line: `:- encoding(iso_latin_1).`"
-                );
-                (*offset, why)
-            }
-            TextError::Binary => (0, error.to_string()),
-        };
+    fn undecodable(&mut self, file: &str, error: &TextError) -> Ball {
+        // The text up to there gives the line and the column.
+        self.set_text(file, error.before.replace("\r\n", " \n").replace('\r', "\n"));
+        let (offset, why) = (error.before.len(), crate::source::advice(error.flaw));
         errors::error(Term::structure(
             "encoding",
             [Term::integer(offset as u64), Term::string(why)],

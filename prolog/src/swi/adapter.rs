@@ -16,13 +16,10 @@ use crate::source::{decoded, with_line_feeds};
 use crate::terms::arguments::{arity_of, chars, indicators, items, keys_of, predicate, take};
 use crate::terms::errors::{self, Ball};
 use synod_core::kb::Indicator;
-use synod_core::plain_text::{TextError, from_latin_1};
 use synod_term::Term;
 
 /// About how many inferences the machine makes in a millisecond.
 const INFERENCES_PER_MILLI: u128 = 25_000;
-
-const NOT_UTF_8: &str = "the file is not UTF-8, and is read as ISO 8859-1: save it as UTF-8, or begin it with `:- encoding(iso_latin_1).`";
 
 pub(super) struct Adapter {
     host: Host,
@@ -162,22 +159,16 @@ impl Adapter {
         let bytes = self.host.contents(path, std::fs::read(path).ok());
         let bytes = bytes.ok_or_else(|| errors::existence("source_sink", Term::atom(path)))?;
         let text = decoded(&bytes).unwrap_or_else(|error| {
-            // `swipl` only warns, and old programs have such bytes in their comments.
-            let (severity, text, rest) = match error {
-                TextError::NotUtf8 { .. } => {
-                    (Severity::Warning, NOT_UTF_8.to_owned(), from_latin_1(&bytes))
-                }
-                TextError::Binary => (Severity::Error, error.to_string(), String::new()),
-            };
+            let (line, column) = error.place();
             self.host.problems.add(Problem {
-                severity,
+                severity: Severity::Error,
                 kind: ProblemKind::Other,
                 file: path.to_owned(),
-                line: 1,
-                column: 1,
-                text,
+                line: line as u32,
+                column: column as u32,
+                text: crate::source::advice(error.flaw),
             });
-            rest.into()
+            "".into()
         });
         let text = with_line_feeds(&text);
         if path == self.host.start.program {

@@ -89,7 +89,8 @@ fn files_in_other_encodings_are_read_or_refused_by_name() {
         Node::launch(":- use_module(used).\n", options)
     };
     let text = "p(é).\n";
-    let utf_16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let utf_16: Vec<u8> =
+        [0xfeff].into_iter().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
     let declared = [b":- encoding(iso_latin_1).\n".as_slice(), b"p(\xe9).\n"].concat();
     for bytes in [utf_16, declared, [b"\xef\xbb\xbf", text.as_bytes()].concat()] {
         let mut node = start(bytes);
@@ -98,7 +99,7 @@ fn files_in_other_encodings_are_read_or_refused_by_name() {
     }
     let mut node = start(b"a.\np(\xe9).\n".to_vec());
     let FromEngine::NotLoaded { problems, .. } = node.next_frame() else { panic!() };
-    let found = problems.iter().find(|problem| problem.text.contains("byte 0xe9 is not UTF-8"));
+    let found = problems.iter().find(|problem| problem.text.contains("this is not UTF-8"));
     assert!(found.is_some_and(|problem| (problem.line, problem.column) == (2, 3)), "{problems:?}");
 }
 

@@ -294,14 +294,7 @@ pub fn program_text(path: &Path) -> Result<String, LoadError> {
             "a program can have at most {bound} MiB: store large data as facts"
         )));
     }
-    String::from_utf8(text).or_else(|e| {
-        let (at, text) = (e.utf8_error().valid_up_to(), e.into_bytes());
-        if let Ok(decoded) = decoded_source(&text) {
-            return Ok(decoded.into_owned());
-        }
-        let line = text.iter().take(at).filter(|byte| **byte == b'\n').count() + 1;
-        Err(refused(format!("invalid UTF-8 at byte {at}, in line {line}: save the file as UTF-8")))
-    })
+    decoded_source(&text).map(String::from).map_err(|e| refused(e.to_string()))
 }
 
 /// Adds the last lines that a program has printed to the problems of its failed load. Whoever has started it does not

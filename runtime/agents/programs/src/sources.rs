@@ -175,7 +175,7 @@ mod tests {
             write("facts.pl", "use_module("),
         ];
         write("other.pl", "");
-        let utf_16 = ":- ensure_loaded(deeper).".encode_utf16().flat_map(u16::to_le_bytes);
+        let utf_16 = "\u{feff}:- ensure_loaded(deeper).".encode_utf16().flat_map(u16::to_le_bytes);
         std::fs::write(&all[2], utf_16.collect::<Vec<_>>()).unwrap();
         assert_eq!(find(&main), all.into_iter().collect());
     }

@@ -42,7 +42,7 @@ impl EngineKind {
         if !text.contains("engine") {
             return None;
         }
-        let text = text.trim_start_matches('\u{feff}');
+        let text = synod_term::plain_text::without_mark(text);
         let mut tokens = Tokens(if text.starts_with("#!") { behind(text, "\n") } else { text });
         while let Some(first) = tokens.next() {
             let mut clause = tokens.by_ref().take_while(|token| *token != END);

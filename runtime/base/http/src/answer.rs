@@ -104,10 +104,9 @@ fn header(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
     headers.get(name)?.to_str().ok()
 }
 
-/// Returns a header's value, which is UTF-8 or else Latin-1.
+/// Returns a header's value. No header says its encoding, so what is not UTF-8 becomes U+FFFD.
 pub(crate) fn text_of(value: &HeaderValue) -> String {
-    let latin = |_| value.as_bytes().iter().copied().map(char::from).collect();
-    str::from_utf8(value.as_bytes()).map_or_else(latin, str::to_owned)
+    String::from_utf8_lossy(value.as_bytes()).into_owned()
 }
 
 fn wanted(request: &Request, headers: &HeaderMap) -> Term {

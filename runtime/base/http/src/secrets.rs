@@ -33,7 +33,8 @@ fn read(file: &str) -> io::Result<String> {
         return refuse(&format!("a secret has at most {MAX_SECRET_BYTES} bytes"));
     }
     // Servers drop the white space around a header's value, too.
-    match fs::read_to_string(file)?.trim_start_matches('\u{feff}').trim_ascii() {
+    let bytes = fs::read(file)?;
+    match synod_term::plain_text::decode(&bytes).map_err(io::Error::other)?.trim_ascii() {
         "" => refuse("the file is empty"),
         value if value.contains(char::is_control) => refuse("a secret is one line of text"),
         value => Ok(value.to_owned()),

@@ -10,7 +10,7 @@ pub fn from_text(text: &str) -> Result<Term, Error> {
     if text.len() > MAX_BYTES {
         return Err(Error::TooLong);
     }
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = synod_term::plain_text::without_mark(text);
     let mut reader = Reader { depth: 0, numbers: Numbers(text), passed: 0 };
     let mut parser = serde_json::Deserializer::from_str(text);
     match reader.deserialize(&mut parser).and_then(|term| parser.end().map(|()| term)) {

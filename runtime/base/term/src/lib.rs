@@ -23,6 +23,7 @@ extern crate self as synod_term;
 mod bytes;
 pub mod cbor;
 pub mod data;
+pub mod plain_text;
 mod reserved;
 #[cfg(test)]
 pub(crate) mod samples;

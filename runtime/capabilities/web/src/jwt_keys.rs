@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, error};
-use synod_core::plain_text;
+use synod_term::plain_text;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 

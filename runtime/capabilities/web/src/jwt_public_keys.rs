@@ -4,7 +4,7 @@ use super::jwt_signature::{Key, Scheme};
 use data_encoding::BASE64URL_NOPAD;
 use jsonwebtoken::{AlgorithmFamily, DecodingKey};
 use serde_json::Value;
-use synod_core::plain_text;
+use synod_term::plain_text;
 use x509_parser::pem::parse_x509_pem;
 
 const PEM_BEGIN: &str = "-----BEGIN ";

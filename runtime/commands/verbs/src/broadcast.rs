@@ -76,7 +76,7 @@ impl Broadcast {
             for (number, line) in (1..).zip(std::io::BufRead::lines(crate::line_feeds::stdin())) {
                 let line =
                     line.map_err(|e| Failure::error(format!("stdin, line {number}: {e}")))?;
-                let line = line.trim_start_matches('\u{feff}');
+                let line = synod_term::plain_text::without_mark(&line);
                 if !has_term(line) {
                     continue;
                 }

@@ -14,7 +14,7 @@ use synod_cli::{
 };
 use synod_core::command::MAX_MODULE_BYTES;
 use synod_core::module_text;
-use synod_core::plain_text::decode;
+use synod_term::plain_text::decode;
 
 /// Lines around a difference.
 const CONTEXT: usize = 3;

@@ -30,7 +30,7 @@ pub fn program(given: Option<&Path>) -> Result<PathBuf, Failure> {
 /// Reads a file of settings, such as `synod.toml`.
 pub fn read(path: &Path) -> Result<Table, String> {
     let bytes = std::fs::read(path).map_err(|e| e.to_string())?;
-    let text = synod_core::plain_text::decode(&bytes)
+    let text = synod_term::plain_text::decode(&bytes)
         .map_err(|_| "the file is not in UTF-8: save it as UTF-8")?;
     text.parse().map_err(|e: toml::de::Error| {
         let before = text.bytes().take(e.span().unwrap_or_default().start);

@@ -20,7 +20,6 @@ pub mod member;
 pub mod migration;
 pub mod module_text;
 pub mod order;
-pub mod plain_text;
 mod private_term;
 pub mod readers;
 pub mod readiness;

@@ -87,11 +87,9 @@ fn wants_spellings(node: &Node) -> bool {
 }
 
 fn term(line: &[u8], as_written: bool) -> Result<Option<Bytes>, ApiError> {
-    let text = std::str::from_utf8(line);
-    let text =
-        text.map_err(|e| ApiError::new(Code::BadRequest, format!("the text is not UTF-8: {e}")))?;
-    // A file from an editor may begin with a byte order mark.
-    let text = text.trim_start_matches('\u{feff}').trim();
+    let text = synod_term::plain_text::decode(line);
+    let text = text.map_err(|e| ApiError::new(Code::BadRequest, e.flaw.to_string()))?;
+    let text = text.trim();
     if text.is_empty() { Ok(None) } else { read_term(text, as_written).map(Some) }
 }
 

@@ -29,7 +29,7 @@ impl ClusterConfig {
             )
         };
         let bytes = std::fs::read(&self.secret).map_err(|e| wrong(e.to_string()))?;
-        let text = synod_core::plain_text::decode(&bytes);
+        let text = synod_term::plain_text::decode(&bytes);
         let secret = text.as_deref().map_or(&bytes[..], str::as_bytes).trim_ascii();
         if secret.len() < MIN_SECRET_BYTES {
             return Err(wrong(format!("the secret must have at least {MIN_SECRET_BYTES} bytes")));

@@ -60,7 +60,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_core::datagrams::SESSION_PREFIX;
-use synod_core::plain_text::decode;
+use synod_term::plain_text::decode;
 use version::check_version;
 pub use version::{FIRST_VERSION, VERSION, check_format_of, require_level};
 

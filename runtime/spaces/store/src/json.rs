@@ -55,9 +55,8 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> serde_json::Result<T> {
 }
 
 fn split(bytes: &[u8]) -> serde_json::Result<(u64, Value)> {
-    // An editor may have put a byte order mark before it.
-    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-    let mut value: Value = serde_json::from_slice(bytes)?;
+    let text = synod_term::plain_text::decode(bytes).map_err(Error::custom)?;
+    let mut value: Value = serde_json::from_str(&text)?;
     let version = value.as_object_mut().and_then(|fields| fields.remove(FIELD));
     Ok((version.map_or(Ok(1), serde_json::from_value)?, value))
 }

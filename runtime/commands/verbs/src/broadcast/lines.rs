@@ -20,6 +20,7 @@ use std::io::{Cursor, Read};
 use std::path::{Path, PathBuf};
 use synod_api::{Once, json::text_of};
 use synod_cli::{Failure, Global, Out, Progress, Signals, Verdict, say};
+use synod_term::plain_text::Encoding;
 
 /// The maximum number of wrong lines that are named.
 const MAX_NAMED: usize = 10;
@@ -46,6 +47,10 @@ pub(super) struct LineArgs {
     )]
     #[arg(help_heading = "Events from a file")]
     format: Option<Format>,
+    /// Encoding of the file, such as windows-1252 [default: UTF-8, or what a byte order mark says]
+    #[arg(long, value_name = "NAME", value_parser = crate::rows::encoding, requires = "lines")]
+    #[arg(help_heading = "Events from a file")]
+    encoding: Option<&'static Encoding>,
     /// Print the events without sending them
     #[arg(long, requires = "lines")]
     #[arg(help_heading = "Events from a file")]
@@ -63,6 +68,7 @@ impl LineArgs {
             ("--dry-run", self.dry_run),
             ("--term", self.template.is_some()),
             ("--format", self.format.is_some()),
+            ("--encoding", self.encoding.is_some()),
             ("--resume", self.resume.is_some()),
         ];
         match flags.iter().find(|(_, is_given)| *is_given) {
@@ -82,9 +88,20 @@ impl LineArgs {
         label: &LabelArg,
     ) -> Result<Verdict, Failure> {
         let (name, mut input) = if file == Path::new("-") {
-            (Path::new("stdin"), Arrivals::start(std::io::stdin(), self.template, self.format))
+            (
+                Path::new("stdin"),
+                Arrivals::start(std::io::stdin(), self.encoding, self.template, self.format),
+            )
         } else {
-            (file, Arrivals::start(Cursor::new(read(file)?), self.template, self.format))
+            (
+                file,
+                Arrivals::start(
+                    Cursor::new(read(file)?),
+                    self.encoding,
+                    self.template,
+                    self.format,
+                ),
+            )
         };
         if !self.dry_run {
             return stream::broadcast(input, name, self.resume, global, space, label).await;
@@ -109,7 +126,7 @@ impl LineArgs {
         if self.resume.map_or_else(|| is_stream(file), |mark| mark.place.is_some()) {
             return self.stream(file, global, &space, label).await;
         }
-        let rows = Rows::read(read(file)?, self.template, self.format);
+        let rows = Rows::read(&read(file)?, self.encoding, self.template, self.format);
         let rows = rows.map_err(|e| wrong_lines(file, vec![e]))?;
         if let titles @ 1.. = rows.titles() {
             let file = file.display();
@@ -270,7 +287,7 @@ mod tests {
     #[test]
     fn groups_hold_each_event_once_in_order() {
         let text: String = (0..1000).map(|n| format!("tick({n})\n\n")).collect();
-        let rows = Rows::read(text.into_bytes(), None, None).unwrap();
+        let rows = Rows::read(text.as_bytes(), None, None, None).unwrap();
         let groups: Vec<Group> = groups(&rows).collect();
         let places: Vec<_> = groups.iter().map(|group| (group.first, group.last)).collect();
         assert_eq!(places, [(1, 511), (513, 1023), (1025, 1535), (1537, 1999)]);

@@ -16,6 +16,7 @@ use std::path::Path;
 use std::time::Duration;
 use synod_api::{Once, json::text_of};
 use synod_cli::{Failure, Global, Progress, Signals, Verdict, say};
+use synod_term::plain_text::Encoding;
 use tokio::sync::mpsc::{Receiver, channel};
 
 /// How many reads of the input may wait to be sent.
@@ -40,13 +41,14 @@ enum Piece {
 impl Arrivals {
     pub(super) fn start(
         input: impl Read + Send + 'static,
+        encoding: Option<&'static Encoding>,
         template: Option<Template>,
         format: Option<Format>,
     ) -> Self {
         let (sender, pieces) = channel(AHEAD);
         // The runtime would wait at its end for a read on a thread of its own.
         std::thread::spawn(move || {
-            let mut rows = RowStream::new(input, template.as_ref(), format);
+            let mut rows = RowStream::new(input, encoding, template.as_ref(), format);
             while let Some(piece) = rows.next() {
                 if let titles @ 1.. = std::mem::take(&mut rows.titles) {
                     say(format_args!("synod: lines skipped above the header: {titles}"));

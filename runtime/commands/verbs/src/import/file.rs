@@ -1,16 +1,13 @@
 //! Reads and checks all facts of a file, and keeps them as the node takes them.
 
-use super::input::{Converted, Watched, encoding};
+use super::input::Watched;
 use super::into::Destination;
-use super::legacy::{self, Guess};
 use crate::rows::{
-    self, Assumption, Decimal, Hints, NOT_UTF8, ReadError, Row, Shape, Source, Survey, Table,
-    read_clauses,
+    self, Assumption, Decimal, Hints, ReadError, Row, Shape, Source, Survey, Table, read_clauses,
 };
 use crate::spool::Spool;
 use crate::swi_terms;
 use clap::{Args, ValueEnum};
-use encoding_rs::{Encoding, WINDOWS_1252};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{Read, Seek};
@@ -21,6 +18,7 @@ use synod_core::kb::{Indicator, MAX_PREDICATES};
 use synod_store::past::check_importable;
 use synod_term::Term;
 use synod_term::cbor::Writer;
+use synod_term::plain_text::Encoding;
 
 /// The number of wrong lines after which the check ends.
 const MAX_WRONG: usize = 10;
@@ -44,8 +42,8 @@ pub(super) struct FileArgs {
     /// Format of the file [default: detected from the name or content]
     #[arg(long, value_enum, hide_possible_values = true, value_name = "pl|csv|jsonl")]
     format: Option<Format>,
-    /// Encoding of the file, such as windows-1252 [default: UTF-8, UTF-16, or Latin-1 where that is clear]
-    #[arg(long, value_name = "NAME", value_parser = encoding)]
+    /// Encoding of the file, such as windows-1252 [default: UTF-8, or what a byte order mark says]
+    #[arg(long, value_name = "NAME", value_parser = rows::encoding)]
     encoding: Option<&'static Encoding>,
     /// Read numbers that are written as 1.234,5
     #[arg(long)]
@@ -64,7 +62,6 @@ pub(super) struct FileArgs {
 /// How a file is read beyond what its options say.
 #[derive(Default)]
 struct How {
-    encoding: Option<&'static Encoding>,
     assumed: Vec<Assumption>,
     /// Whether an earlier attempt has named the columns.
     has_remarked: bool,
@@ -126,8 +123,8 @@ impl FileArgs {
         if is_passed { "-".to_owned() } else { path.display().to_string() }
     }
 
-    /// Returns the body of the request, and prints each fact by `text` if no line is wrong. A file that is wrong only for its
-    /// encoding, or for columns without a type, is read again with what its content leaves no doubt about.
+    /// Returns the body of the request, and prints each fact by `text` if no line is wrong. A file that is wrong only for
+    /// columns without a type, is read again with what its content leaves no doubt about.
     pub(super) fn check(
         &self,
         destination: Option<Destination>,
@@ -135,28 +132,14 @@ impl FileArgs {
     ) -> Result<(Spool, Summary), Failure> {
         let shape = destination.as_ref().map(|it| Shape::Declared(it.declared.clone()));
         let (shape, file) = (shape.as_ref().or(self.shape.as_ref()), self.open()?);
-        let (mut how, mut survey) = (How { encoding: self.encoding, ..How::default() }, None);
+        let (mut how, mut survey) = (How::default(), None);
         loop {
-            let mut wrong =
-                match self.check_as(&file, &mut how, shape, destination.clone(), text)? {
-                    Ok(checked) => return Ok(checked),
-                    Err(wrong) => wrong,
-                };
-            if let Some(last) = wrong.last_mut().filter(|it| it.why == NOT_UTF8) {
-                match legacy::guess(self.rewound(&file)?)
-                    .map_err(|e| Failure::in_file(&self.file, e))?
-                {
-                    Guess::Western => {
-                        how.encoding = Some(WINDOWS_1252);
-                        continue;
-                    }
-                    Guess::Perhaps(encoding) => {
-                        let name = encoding.name().to_lowercase();
-                        last.why += &format!(", or give its encoding, as in --encoding {name}");
-                    }
-                }
-            } else if survey.is_none() {
-                let (input, _progress) = self.input(&file, &how)?;
+            let wrong = match self.check_as(&file, &mut how, shape, destination.clone(), text)? {
+                Ok(checked) => return Ok(checked),
+                Err(wrong) => wrong,
+            };
+            if survey.is_none() {
+                let (input, _progress) = self.input(&file)?;
                 survey = match self.content(input, shape) {
                     Ok(Content::Table(table, source)) => table.survey(source),
                     _ => None,
@@ -196,22 +179,10 @@ impl FileArgs {
         }
     }
 
-    fn rewound(&self, mut file: &File) -> Result<File, Failure> {
-        file.rewind().and_then(|()| file.try_clone()).map_err(|e| Failure::in_file(&self.file, e))
-    }
-
-    /// Returns the text of the file, and what keeps its progress on the screen.
-    fn input(
-        &self,
-        file: &File,
-        how: &How,
-    ) -> Result<(Box<dyn Read>, impl Sized + use<>), Failure> {
-        let (file, progress) = Watched::new(self.rewound(file)?, "checking");
-        let input: Box<dyn Read> = match how.encoding {
-            Some(encoding) => Box::new(Converted::new(file, encoding)),
-            None => Box::new(file),
-        };
-        Ok((input, progress))
+    /// Returns the file from its beginning, and what keeps its progress on the screen.
+    fn input(&self, mut file: &File) -> Result<(Watched, impl Sized + use<>), Failure> {
+        let rewound = file.rewind().and_then(|()| file.try_clone());
+        Ok(Watched::new(rewound.map_err(|e| Failure::in_file(&self.file, e))?, "checking"))
     }
 
     fn check_as(
@@ -222,7 +193,7 @@ impl FileArgs {
         mut destination: Option<Destination>,
         text: Option<fn(&Term) -> String>,
     ) -> Result<Result<(Spool, Summary), Vec<ReadError>>, Failure> {
-        let (input, progress) = self.input(file, how)?;
+        let (input, progress) = self.input(file)?;
         let (mut spool, mut summary) = (Spool::new()?, Summary::default());
         let mut texts = text.map(|text| Spool::new().map(|spool| (text, spool))).transpose()?;
         let (mut wrong, mut written, mut bytes) = (Vec::new(), Ok(()), Vec::new());
@@ -254,10 +225,7 @@ impl FileArgs {
             return Ok(Err(wrong));
         }
         drop(progress);
-        let guessed = (how.encoding != self.encoding).then_some(
-            "it is not UTF-8, and is read as Windows-1252 (Latin-1); --encoding names another",
-        );
-        for remark in guessed.into_iter().chain(how.assumed.iter().map(|it| &*it.remark)) {
+        for remark in how.assumed.iter().map(|it| &it.remark) {
             say(format_args!("synod: {}: {remark}", self.name()));
         }
         if let Some((_, mut texts)) = texts {
@@ -300,7 +268,7 @@ impl FileArgs {
             "xlsx" | "xls" | "ods" => return wrong("save the sheet as CSV"),
             _ => None,
         };
-        let source = Source::open(input)?;
+        let source = Source::open(input, self.encoding)?;
         let start = source.text.trim_start();
         let in_array = start.strip_prefix('[').map(str::trim_start);
         let is_json =

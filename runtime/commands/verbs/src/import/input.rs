@@ -1,14 +1,12 @@
-//! Readers that show their progress, and that convert legacy encodings.
+//! A reader that shows its progress.
 
-use encoding_rs::{Decoder, Encoding};
 use parking_lot::Mutex;
 use std::fs::File;
-use std::io::{self, Cursor, IsTerminal, Read};
+use std::io::{self, IsTerminal, Read};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_cli::{Progress, bar, say};
 
-const CHUNK: u64 = 64 << 10;
 /// How often a line of progress is printed where it cannot be overwritten.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -54,53 +52,5 @@ impl Read for Watched {
             say(format_args!("synod: {}", self.line()));
         }
         Ok(len)
-    }
-}
-
-pub(super) fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
-    Encoding::for_label_no_replacement(name.as_bytes()).ok_or(
-        "unknown encoding: use a name such as windows-1252, iso-8859-2, macintosh or shift_jis",
-    )
-}
-
-/// Gives a text in another encoding as UTF-8.
-pub(super) struct Converted<R> {
-    input: R,
-    /// `None` at the end.
-    decoder: Option<Decoder>,
-    ready: Cursor<String>,
-    error: Option<io::Error>,
-}
-
-impl<R> Converted<R> {
-    pub(super) fn new(input: R, from: &'static Encoding) -> Self {
-        Self { input, decoder: Some(from.new_decoder()), ready: Cursor::default(), error: None }
-    }
-}
-
-impl<R: Read> Read for Converted<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        loop {
-            let len = self.ready.read(buffer)?;
-            if len > 0 || buffer.is_empty() {
-                return Ok(len);
-            }
-            let Some(mut decoder) = self.decoder.take() else {
-                return self.error.take().map_or(Ok(0), Err);
-            };
-            let mut bytes = Vec::new();
-            let is_end = self.input.by_ref().take(CHUNK).read_to_end(&mut bytes)? == 0;
-            let mut text =
-                String::with_capacity(decoder.max_utf8_buffer_length(bytes.len()).unwrap_or(0));
-            let (result, _) =
-                decoder.decode_to_string_without_replacement(&bytes, &mut text, is_end);
-            self.ready = Cursor::new(text);
-            if result == encoding_rs::DecoderResult::InputEmpty {
-                self.decoder = (!is_end).then_some(decoder);
-            } else {
-                self.error =
-                    Some(io::Error::other(format!("this is not {}", decoder.encoding().name())));
-            }
-        }
     }
 }

@@ -3,7 +3,6 @@
 mod file;
 mod input;
 mod into;
-mod legacy;
 
 use super::last_index::LastIndex;
 use super::rows::ReadError;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use synod_api::{
     AgentInfo, AgentOptions, Answers, EngineKind, GoalRequest, Reloaded, RunRequest, TOPLEVEL_AGENT,
 };
-use synod_cli::{CallError, Client, Failure, lock};
+use synod_cli::{Client, Failure, lock};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
@@ -196,7 +196,7 @@ impl Scratch {
             Failure::error(format!("{name}: {}", std::io::Error::from(ErrorKind::NotFound)))
         })?;
         let text = std::fs::read(&path).map_err(|e| Failure::in_file(&path, e))?;
-        let text = synod_core::plain_text::decode(&text).unwrap_or_default();
+        let text = synod_term::plain_text::decode(&text).unwrap_or_default();
         let engine = EngineKind::of(&text, Some(self.engine));
         let path = path.to_string_lossy().replace('\\', "\\\\").replace('\'', "\\'");
         self.add_on(client, &format!(":- ensure_loaded('{path}')."), engine).await

@@ -17,7 +17,7 @@ fn read(text: &str, declared: Declared, decimal: Option<Decimal>) -> String {
     let format = if text.starts_with(['{', '[']) { Format::Jsonl } else { Format::Csv };
     let shape = Shape::Declared(declared);
     found(|take| {
-        let source = Source::open(text.as_bytes())?;
+        let source = Source::open(text.as_bytes(), None)?;
         let hints = Hints { format, shape: Some(&shape), decimal, has_header: true };
         Table::find(&source.text, hints)?.read(source, take)
     })

@@ -18,14 +18,14 @@ pub(super) fn found(
 }
 
 fn clauses(text: &str) -> String {
-    found(|take| read_clauses(Source::open(text.as_bytes())?, take))
+    found(|take| read_clauses(Source::open(text.as_bytes(), None)?, take))
 }
 
 fn table(text: &str, shape: &str, decimal: Option<Decimal>, has_header: bool) -> String {
     let format = if text.starts_with(['{', '[']) { Format::Jsonl } else { Format::Csv };
     let shape = Shape::parse(shape).ok();
     found(|take| {
-        let source = Source::open(text.as_bytes())?;
+        let source = Source::open(text.as_bytes(), None)?;
         let hints = Hints { format, shape: shape.as_ref(), decimal, has_header };
         Table::find(&source.text, hints)?.read(source, take)
     })

@@ -34,7 +34,7 @@ use clap::ValueEnum;
 pub(crate) use clauses::read_clauses;
 pub(crate) use decimal::Decimal;
 pub(crate) use declared::Declared;
-pub(crate) use decode::NOT_UTF8;
+pub(crate) use decode::encoding;
 pub(crate) use names::places_of;
 pub(crate) use read::{ReadError, Row, Rows, has_term};
 pub(crate) use sheet::{SheetColumn, Style};

@@ -8,6 +8,7 @@ use super::{Format, TERM, Template, cell, json_rows};
 use std::borrow::BorrowMut;
 use synod_store::past::FORGOTTEN;
 use synod_term::Term;
+use synod_term::plain_text::Encoding;
 
 /// What is wrong in a line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,11 +42,12 @@ pub(super) enum Form {
 impl Rows {
     /// Reads a file. Without a format it is found by the content.
     pub(crate) fn read(
-        bytes: Vec<u8>,
+        bytes: &[u8],
+        encoding: Option<&'static Encoding>,
         template: Option<Template>,
         format: Option<Format>,
     ) -> Result<Self, ReadError> {
-        let text = decode(bytes).map_err(|(line, why)| ReadError { line, why })?;
+        let text = decode(bytes, encoding).map_err(|(line, why)| ReadError { line, why })?;
         let target = template.as_ref().map_or(Target::Whole, Target::Template);
         let form = Form::find(&text, target, format)?;
         Ok(Self { text, template, form })

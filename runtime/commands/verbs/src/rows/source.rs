@@ -4,9 +4,10 @@
 //! appends it to its text. Its reader removes what it has used, and adds the lines of that to `before`, so that errors
 //! name the right line.
 
-use super::decode::{Decoder, line_feeds};
+use super::decode::{advice, line_feeds};
 use super::read::ReadError;
 use std::io::{ErrorKind, Read};
+use synod_term::plain_text::{Decoder, Encoding};
 
 const CHUNK: usize = 256 << 10;
 /// What a pipe holds.
@@ -14,7 +15,7 @@ const PIPE_BYTES: usize = 64 << 10;
 
 pub(crate) struct Source<R> {
     input: R,
-    decoder: Decoder,
+    decoder: Option<Decoder>,
     /// What is decoded and not yet read, and the number of lines before it.
     pub(crate) text: String,
     pub(super) before: usize,
@@ -23,14 +24,14 @@ pub(crate) struct Source<R> {
 
 impl<R: Read> Source<R> {
     /// Reads nothing yet.
-    pub(super) fn new(input: R) -> Self {
-        let (decoder, text) = Default::default();
+    pub(super) fn new(input: R, encoding: Option<&'static Encoding>) -> Self {
+        let (decoder, text) = (Some(Decoder::new(encoding)), String::new());
         Self { input, decoder, text, before: 0, has_ended: false }
     }
 
     /// Reads the beginning, with at least one line unless that is too long.
-    pub(crate) fn open(input: R) -> Result<Self, ReadError> {
-        let mut source = Self::new(input);
+    pub(crate) fn open(input: R, encoding: Option<&'static Encoding>) -> Result<Self, ReadError> {
+        let mut source = Self::new(input, encoding);
         while source.can_grow() && !source.text.trim_start().contains(['\n', '\r']) {
             source.fill()?;
         }
@@ -44,11 +45,10 @@ impl<R: Read> Source<R> {
     /// Reads at least as much as it has, so that searching a long text again and again takes linear time.
     pub(super) fn fill(&mut self) -> Result<(), ReadError> {
         let wanted = CHUNK.max(self.text.len());
-        let read = self.input.by_ref().take(wanted as u64).read_to_end(&mut self.decoder.bytes);
-        let filled = read.map_err(|e| e.to_string()).and_then(|len| {
-            self.has_ended = len < wanted;
-            Ok(self.decoder.decode(self.has_ended, &mut self.text)?)
-        });
+        let mut bytes = Vec::new();
+        let read = self.input.by_ref().take(wanted as u64).read_to_end(&mut bytes);
+        let filled =
+            read.map_err(|e| e.to_string()).and_then(|len| self.take(&bytes, len < wanted));
         filled.map_err(|why| self.error_at_end(why))
     }
 
@@ -59,10 +59,16 @@ impl<R: Read> Source<R> {
             Err(e) if e.kind() == ErrorKind::Interrupted => return Ok(false),
             read => read.map_err(|e| e.to_string())?,
         };
-        self.has_ended = len == 0;
-        self.decoder.bytes.extend_from_slice(&chunk[..len]);
-        self.decoder.decode(self.has_ended, &mut self.text)?;
-        Ok(true)
+        self.take(&chunk[..len], len == 0).map(|()| true)
+    }
+
+    fn take(&mut self, bytes: &[u8], is_end: bool) -> Result<(), String> {
+        self.has_ended = is_end;
+        // A decoder that has ended takes nothing more, and a short file is asked once more for its end.
+        let Some(decoder) = &mut self.decoder else { return Ok(()) };
+        let decoded = decoder.decode(bytes, is_end, &mut self.text);
+        self.decoder.take_if(|_| is_end || decoded.is_err());
+        decoded.map_err(advice)
     }
 
     /// Returns an error in the line where the text ends.

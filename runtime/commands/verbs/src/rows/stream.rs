@@ -8,6 +8,7 @@ use super::source::Source;
 use super::{Format, Template};
 use std::io::Read;
 use synod_term::Term;
+use synod_term::plain_text::Encoding;
 
 /// The maximum length of a row, in bytes.
 const MAX_ROW: usize = synod_term::MAX_TEXT_BYTES;
@@ -27,8 +28,13 @@ pub(crate) struct RowStream<'a, R> {
 }
 
 impl<'a, R: Read> RowStream<'a, R> {
-    pub(crate) fn new(input: R, template: Option<&'a Template>, format: Option<Format>) -> Self {
-        Self::of(Source::new(input), template, format)
+    pub(crate) fn new(
+        input: R,
+        encoding: Option<&'static Encoding>,
+        template: Option<&'a Template>,
+        format: Option<Format>,
+    ) -> Self {
+        Self::of(Source::new(input, encoding), template, format)
     }
 
     fn of(source: Source<R>, template: Option<&'a Template>, format: Option<Format>) -> Self {

@@ -186,7 +186,7 @@ fn all_names(text: &str) -> Vec<String> {
         count < MAX_OBJECTS && all.len() < MAX_NAMES
     };
     // The text may end anywhere, and errors are told when the rows are read.
-    drop(Source::open(text.as_bytes()).and_then(|source| json_objects::read(source, add)));
+    drop(Source::open(text.as_bytes(), None).and_then(|source| json_objects::read(source, add)));
     all
 }
 

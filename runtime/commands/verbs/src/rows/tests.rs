@@ -26,12 +26,12 @@ fn said(e: ReadError) -> String {
 }
 
 fn read_file(bytes: &[u8], of: Option<&str>) -> Result<Vec<(usize, Term)>, ReadError> {
-    Rows::read(bytes.to_vec(), of.map(template), None)?.events().collect()
+    Rows::read(bytes, None, of.map(template), None)?.events().collect()
 }
 
 fn read_stream(input: impl Read, of: Option<&str>) -> Result<Vec<(usize, Term)>, ReadError> {
     let pieces: Result<Vec<_>, _> =
-        RowStream::new(input, of.map(template).as_ref(), None).collect();
+        RowStream::new(input, None, of.map(template).as_ref(), None).collect();
     Ok(pieces?.concat())
 }
 
@@ -86,8 +86,9 @@ fn the_word_term_in_a_file_of_terms_makes_no_header() {
 
 #[test]
 fn titles_are_counted() {
-    let titles =
-        |text: &str| Rows::read(text.into(), Some(template("d(A, B)")), None).unwrap().titles();
+    let titles = |text: &str| {
+        Rows::read(text.as_bytes(), None, Some(template("d(A, B)")), None).unwrap().titles()
+    };
     assert_eq!(titles("A,B\n1,2\n"), 0);
     assert_eq!(titles("sep=;\n;\nA;B\n1;2\n"), 0);
     assert_eq!(titles("May\n1,\nA,B\n1,2\n"), 2);
@@ -135,7 +136,6 @@ fn tables_read_alike_however_they_are_saved() {
         ("quotes", "\"Name\",\"Amount\"\n\"alice\",\"100\"\n\"Bob B.\",\"-2.5\"\n".into()),
         ("UTF-16 with a mark", utf16(&format!("\u{feff}{clean}"), false)),
         ("UTF-16, big end first", utf16(&format!("\u{feff}{clean}"), true)),
-        ("UTF-16 without a mark", utf16(clean, false)),
         (
             "JSON",
             "{\"Name\":\"alice\",\"Amount\":100}\n\n{\"amount\":-2.5,\"name\":\"Bob B.\",\"x\":[]}"
@@ -304,7 +304,7 @@ fn a_stream_yields_a_row_without_reading_on() {
     ] {
         let text = format!("{first}more");
         let mut input = Trickle(text.as_bytes(), 1);
-        let events = RowStream::new(&mut input, of.map(template).as_ref(), None).next();
+        let events = RowStream::new(&mut input, None, of.map(template).as_ref(), None).next();
         assert_eq!((events, input.0), (Some(read_file(first.as_bytes(), of)), &b"more"[..]));
     }
 }
@@ -423,7 +423,7 @@ proptest! {
         let expected: Vec<String> = events.iter().map(Term::to_string).collect();
         for format in [Format::Csv, Format::Jsonl] {
             let text = written(format, None, &events);
-            let rows = Rows::read(text.clone().into_bytes(), None, None).unwrap();
+            let rows = Rows::read(text.as_bytes(), None, None, None).unwrap();
             let back: Vec<Term> = rows.events().map(|row| row.unwrap().1).collect();
             prop_assert_eq!(&back, &events, "{:?}", text);
             prop_assert_eq!(read(text.as_bytes(), None).unwrap(), expected.clone());

@@ -38,8 +38,7 @@ pub fn publish<'a>(
         }
         let space = spaces.get(space.as_deref())?;
         space.check_writes().map_err(|why| why.body())?;
-        // A byte order mark is not part of the text.
-        let text = text.strip_prefix('\u{feff}').unwrap_or(&text).to_owned();
+        let text = synod_term::plain_text::without_mark(&text).to_owned();
         let users = module_users::users(&space, &name).await?;
         check_on_engines(agents, &space, &name, &text, engine, &users).await?;
         let warnings = dependents::of_module(&agents.context, &space, &name, &text, &users).await;
