@@ -50,9 +50,8 @@ impl Client {
     /// As [`Client::new`], with these proxies.
     pub fn with_proxies(max_requests: usize, proxies: Proxies) -> Result<Self, String> {
         let (tls, issuer_hint) = trust::settings().map_err(|error| error.to_string())?;
-        let chosen = proxies.clone();
         let pool = reqwest::Client::builder()
-            .proxy(reqwest::Proxy::custom(move |url| Some(chosen.choose(url).ok()??.url.clone())))
+            .proxy(proxies.clone().for_client())
             .tls_backend_preconfigured(tls)
             .dns_resolver(Names::default())
             .redirect(Policy::none())

@@ -1,7 +1,7 @@
 //! Which proxy a request goes through. All of Synod's HTTP clients ask here.
 //!
-//! The rules are those of curl(1), section ENVIRONMENT, with two differences on which released versions agree with most
-//! other programs: `HTTP_PROXY` counts in upper case, too, and a proxy without a port has that of its scheme.
+//! The rules are those of curl(1), section ENVIRONMENT, with two differences on which most other programs
+//! agree: `HTTP_PROXY` counts in upper case, too, and a proxy without a port has that of its scheme.
 
 use crate::grants::host_of;
 use crate::request::is_http;
@@ -56,6 +56,11 @@ impl Proxies {
     /// Exempts loopback addresses, for requests that are allowed without TLS only because they stay on this host.
     pub fn except_loopback(self) -> Self {
         Self { is_loopback_exempt: true, ..self }
+    }
+
+    /// Returns these rules for a client of `reqwest`. Ask [`Self::choose`] first: a variable that cannot be used counts as unset here.
+    pub fn for_client(self) -> reqwest::Proxy {
+        reqwest::Proxy::custom(move |url| Some(self.choose(url).ok()??.url.clone()))
     }
 
     /// Returns the proxy for a URL, or none for a direct connection. A variable that applies and cannot be used is an

@@ -74,7 +74,9 @@ impl Collector {
         let tls = synod_http::tls(None).map_err(|e| e.to_string())?;
         let client =
             reqwest::blocking::Client::builder().tls_backend_preconfigured(tls).timeout(TIMEOUT);
-        let client = client.build().map_err(|e| e.to_string())?;
+        let proxies = synod_http::Proxies::from_env();
+        proxies.choose(url)?;
+        let client = client.proxy(proxies.for_client()).build().map_err(|e| e.to_string())?;
         let exporter = SpanExporter::builder()
             .with_http()
             .with_http_client(client)
