@@ -4,7 +4,8 @@
 %
 % Runs `once(Goal)`, typically a call to an external system, and stores its answer under the ground Key, such as
 % `pay(Position)`. If the handler runs again after a conflict, crash or failover, it gets the stored answer instead.
-% Concurrent callers with the same Key wait for that answer, up to their own time limit.
+% Concurrent callers with the same Key wait for that answer, up to their own time limit. The agent waits for Goal, so
+% prefer `start_activity/3` unless the answer is needed in the same transaction.
 %
 % ```
 % ?- once_outside(pay(7), X = "receipt 4711").
@@ -16,7 +17,8 @@
 % ```
 %
 % - Goal runs again if it failed or threw, or if its engine or node crashed or was partitioned for 10 s before the
-%   answer was stored. **Send Key with the request**, so that the other system can detect duplicates.
+%   answer was stored. **Send Key with the request**, so that the other system can detect duplicates. An event's position
+%   alone is no such key for that system, since a restored space reuses positions.
 % - Without a quorum, Goal is not called and the handler waits until its time limit. A rebuild uses only stored answers.
 % - The handler is not batched, unless the program sets `batch(N)`.
 % - Answers are stored as facts `once_outside(Key, Agent, Goal)`, separately for each instance of `agent(each)`. Declare
