@@ -110,6 +110,20 @@ fn a_start_runs_again_when_a_published_module_changes_what_it_calls() {
 }
 
 #[test]
+fn a_swap_does_not_open_an_agent_unless_it_is_forced() {
+    let world = World::new();
+    let _node = world.up(&[]);
+    world.run_ok(["deploy", &file(&world, "shop.pl", ":- exported(p/0).\np.")]);
+    let open = file(&world, "open.pl", "p.");
+    refused(
+        &world,
+        &["rebuild", "shop", &open, "--swap"],
+        "nothing has changed, because the program no",
+    );
+    world.run_ok(["rebuild", "accept", "shop", "--yes"]);
+}
+
+#[test]
 fn a_handler_that_is_never_called_is_refused_unless_that_is_confirmed() {
     for engine in crate::workflows::engines() {
         let world = World::new();

@@ -128,12 +128,11 @@ async fn try_program(
         );
         return Err(error(Code::Refused, text));
     }
-    if is_strict
-        && let Some(idle) =
-            hazards::new_idle_handlers(agent, &agent.definition.name, &loaded).await?.first()
-    {
-        let name = &agent.definition.name;
-        let text = format!("{idle}\n{name} is not rebuilt: correct that, or add --no-strict");
+    let name = &agent.definition.name;
+    if let Some(idle) = hazards::new_idle_handlers(agent, name, &loaded).await?.first() {
+        let text = format!(
+            "{idle}\n{name} is not rebuilt. If the clause is meant, first use `synod deploy --confirm handler`"
+        );
         return Err(error(Code::Refused, text));
     }
     sealing::check(agent, &definition, &loaded).await?;

@@ -22,6 +22,7 @@ use synod_api::{
 use synod_bulk::staging::check;
 use synod_context::{AgentHandle, Context};
 use synod_core::command::Exchange;
+use synod_engines::load::hazards::OPENS;
 use synod_engines::reading;
 use synod_programs::annotations::needs_of;
 use synod_programs::definition::Definition;
@@ -261,6 +262,13 @@ async fn stop_and_check<'a>(
     rebuild: &AgentHandle,
     is_strict: bool,
 ) -> Result<(Handover<'a>, Vec<Problem>), ErrorBody> {
+    if is_strict && warnings::opens(agent, rebuild) {
+        let name = &agent.definition.name;
+        let text = format!(
+            "nothing has changed, because {OPENS} To swap anyway, run `synod rebuild accept {name} --yes`"
+        );
+        return Err(error(Code::Refused, text));
+    }
     check_needs(&agents.context, agent, rebuild).await?;
     let last = stop::together(agents, agent, rebuild).await?;
     // Writers go on afterwards: the agent cannot end while its timers and activities wait.

@@ -20,6 +20,11 @@ use synod_supervisor::Agents;
 const RESUMED: &str = "the node was restarted during the rebuild, so earlier handler failures are not counted: drop \
      the rebuild and start it again to be sure";
 
+/// Whether the rebuild's program lacks all exports of the agent, so that anything could be called.
+pub(super) fn opens(agent: &AgentHandle, rebuild: &AgentHandle) -> bool {
+    rebuild.status.exports().is_empty() && !agent.status.exports().is_empty()
+}
+
 /// Returns warnings of what an exchange of the two would do now.
 pub(super) async fn of_exchange(
     agents: &Agents,
@@ -34,8 +39,7 @@ pub(super) async fn of_exchange(
     texts.extend(rebuild.status.doubts().is_resumed.then(|| RESUMED.to_owned()));
     texts.extend(of_calls(rebuild));
     texts.extend(of_permissions(rebuild));
-    let opens = rebuild.status.exports().is_empty() && !agent.status.exports().is_empty();
-    texts.extend(opens.then(|| NO_EXPORTS.to_owned()));
+    texts.extend(opens(agent, rebuild).then(|| NO_EXPORTS.to_owned()));
     let (name, unsent) = (&agent.definition.name, unsent::unsent(agents, agent, rebuild).await?);
     texts.extend(unsent.iter().map(|events| unsent::warning_of(name, events)));
     texts.extend(names(added(&agents.letters, agent, rebuild).await?.iter()).map(|named| {
