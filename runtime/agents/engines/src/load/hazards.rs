@@ -41,8 +41,8 @@ pub async fn find(
         .collect())
 }
 
-/// Describes the clauses of `on/1` that are never called. The present program of the agent or instance with this name has none,
-/// so that it still starts after a restart.
+/// Describes the clauses of `on/1` that are never called. The list is empty if the agent or instance `name` has this program
+/// already, since that must start after a restart.
 pub async fn new_idle_handlers(
     handle: &AgentHandle,
     name: &str,

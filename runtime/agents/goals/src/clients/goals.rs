@@ -127,7 +127,7 @@ impl Goals {
     }
 
     /// Fails if an agent of another node is behind a goal's `min_index`. That node would only remark on it, and solve the goal
-    /// all the same, so it first gets one that runs nothing.
+    /// all the same, so it first gets a goal that runs nothing.
     async fn check_handled(
         &self,
         found: (Arc<Net>, Vec<Location>),

@@ -64,7 +64,7 @@ impl AgendaKeeper {
         }
         let has_any = entries(kb)
             .any(|(_, it)| Head::of(&it.bytes).is_some_and(|it| declared.is_unsealed_in(it.key)));
-        // Then no such entry can be added.
+        // A level that guards the keys takes no further unsealed entry.
         if !has_any && level.guards_agenda_keys() {
             self.sealed_for = declared;
         }
